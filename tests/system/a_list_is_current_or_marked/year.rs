@@ -9,6 +9,7 @@ mod feed;
 mod job;
 mod mishaps;
 mod model;
+mod reader;
 mod readers;
 mod usage;
 
@@ -18,7 +19,7 @@ use anyhow::{Context as _, Result};
 use fastrand::Rng;
 use serde_json::json;
 use silhouette_harness::{
-    binaries::Version, cluster::Cluster, configuration::Configuration, needs, needs::Need, node::Node,
+    SlowLink, binaries::Version, cluster::Cluster, configuration::Configuration, needs, needs::Need, node::Node,
 };
 use silhouette_tests::system::{is_soak, seeds};
 
@@ -45,6 +46,8 @@ const ROUND_LIMIT: &str = "max_bytes_per_round=1400";
 struct Year {
     mirrors: Vec<Node>,
     cluster: Cluster,
+    /// Carries the calls of readers that ask any mirror.
+    link: SlowLink,
     job: Job,
     model: Model,
     audience: Audience,
@@ -68,9 +71,18 @@ impl Year {
             mirror.start().await?;
             mirrors.push(mirror);
         }
-        let (job, model) = (Job::new(&cluster, form)?, Model::new());
-        let audience = Audience::of(&cluster, &mirrors, job.public_key(), model.clone())?;
-        Ok(Self { mirrors, cluster, job, model, audience, monitor: Monitor::new()?, random: Rng::with_seed(seed) })
+        let (job, model, link) = (Job::new(&cluster, form)?, Model::new(), SlowLink::new(SlowLink::UNLIMITED));
+        let audience = Audience::of(&cluster, &mirrors, &link, job.public_key(), model.clone()).await?;
+        Ok(Self {
+            mirrors,
+            cluster,
+            link,
+            job,
+            model,
+            audience,
+            monitor: Monitor::new()?,
+            random: Rng::with_seed(seed),
+        })
     }
 
     /// Goes through a day for each mishap, while all readers keep reading. Each day ends with a list that they can all read.
@@ -97,11 +109,11 @@ impl Year {
     async fn check(&mut self, outage: Outage) -> Result<()> {
         let alerts = alerts::due(self.model.truth(), outage);
         self.audience.is_served(outage).await?;
-        self.monitor.scrape(self.cluster.nodes(), &self.mirrors).await?;
+        self.monitor.scrape(self.cluster.nodes(), &self.mirrors, outage).await?;
         if !alerts.is_empty() {
             self.audience.is_served(outage).await?;
             for _ in 0..2 {
-                self.monitor.scrape(self.cluster.nodes(), &self.mirrors).await?;
+                self.monitor.scrape(self.cluster.nodes(), &self.mirrors, outage).await?;
             }
         }
         self.monitor.expect(alerts);

@@ -56,11 +56,12 @@ impl Monitor {
         format!("day {}: {:?}", self.day.0, self.day.1)
     }
 
-    pub(super) async fn scrape(&mut self, nodes: &[Node], mirrors: &[Node]) -> Result<()> {
+    pub(super) async fn scrape(&mut self, nodes: &[Node], mirrors: &[Node], outage: Outage) -> Result<()> {
         self.scrapes += 1;
+        let paused = if let Outage::PausedMirror(index) = outage { Some(mirrors[index].name()) } else { None };
         for (label, servers) in [("silhouette_cluster", nodes), ("mirror_of", mirrors)] {
             for server in servers {
-                let page = if server.is_up() {
+                let page = if server.is_up() && paused != Some(server.name()) {
                     eventually("a server is scraped", async || server.probe("/metrics").await).await?.body + "up 1"
                 } else {
                     "up 0".to_owned()

@@ -34,6 +34,10 @@ pub(super) enum Mishap {
     JobKilled,
     NodeKilled,
     MirrorKilled,
+    /// A mirror keeps its connections open and answers nothing, while the list is replaced.
+    MirrorPaused,
+    /// The link to the mirrors is slow while the list is replaced.
+    LinkSlow,
     MirrorsDown,
     NodesDown,
     /// A follower misses a rollback, a new list, and the end of a list's retention.
@@ -62,6 +66,8 @@ const CALM: &[(Mishap, usize)] = &[
     (Mishap::SeriesDeleted, 3),
     (Mishap::JobKilled, 10),
     (Mishap::NodeCutOff, 1),
+    (Mishap::MirrorPaused, 2),
+    (Mishap::LinkSlow, 3),
 ];
 
 /// Likewise, all others.

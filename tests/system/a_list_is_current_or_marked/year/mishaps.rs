@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::try_join_all;
-use silhouette_harness::{control::Outcome, node::Node, waiting::eventually};
+use silhouette_harness::{SlowLink, control::Outcome, node::Node, waiting::eventually};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -21,6 +21,8 @@ use super::{
 
 /// Kills come at a random time up to this long after a run's start, which is about as long as a run takes.
 const LATEST_KILL_MS: u64 = 300;
+/// The readers of any mirror then need about a second for one lookup each.
+const SLOW_BITS_PER_SECOND: u64 = 2_000_000;
 
 impl Year {
     pub(super) async fn suffer(&mut self, mishap: Mishap) -> Result<()> {
@@ -57,6 +59,14 @@ impl Year {
                 self.notice_and_publish(new).await
             }
             Mishap::JobKilled | Mishap::NodeKilled | Mishap::MirrorKilled => self.kill_during_run(mishap, new).await,
+            Mishap::MirrorPaused => self.pause_mirror(new).await,
+            Mishap::LinkSlow => {
+                self.link.set_rate(SLOW_BITS_PER_SECOND);
+                self.publish(new).await?;
+                self.check(Outage::None).await?;
+                self.link.set_rate(SlowLink::UNLIMITED);
+                Ok(())
+            }
             Mishap::MirrorsDown => {
                 self.mirrors.iter_mut().try_for_each(Node::kill)?;
                 self.publish(new).await?;
@@ -180,6 +190,18 @@ impl Year {
             mirror.ready().await?;
         }
         self.cluster.all_ready().await
+    }
+
+    async fn pause_mirror(&mut self, edition: Edition) -> Result<()> {
+        let mirror = self.random.usize(..self.mirrors.len());
+        self.model.forbid_failures(true);
+        self.mirrors[mirror].process()?.pause()?;
+        self.publish(edition).await?;
+        self.check(Outage::PausedMirror(mirror)).await?;
+        self.mirrors[mirror].process()?.resume()?;
+        self.check(Outage::None).await.context("after the mirror has resumed")?;
+        self.model.forbid_failures(false);
+        Ok(())
     }
 
     async fn cut_off_node(&mut self, withdrawn: Edition) -> Result<()> {

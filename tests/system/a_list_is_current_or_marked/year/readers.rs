@@ -2,53 +2,22 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 use futures::future::try_join_all;
-use silhouette_client::{Agreement, Client, ClientBuilder, Mode, lists::PublicKey};
-use silhouette_harness::{cluster::Cluster, node::Node, waiting::eventually};
+use silhouette_client::{Agreement, Client, lists::PublicKey};
+use silhouette_harness::{SlowLink, cluster::Cluster, node::Node, waiting::eventually};
 use tokio::time::sleep;
 
 use super::{
-    SERIES,
-    feed::LISTED_KEY,
-    model::{Model, Outage, Profile, Source, Verdict},
+    model::{Habit, Model, Outage, Profile, Source},
+    reader::Reader,
 };
 
 /// A reader pauses for this many times as long as its lookup took, which leaves the job most of the processor on any machine.
 const PAUSE_FACTOR: u32 = 20;
+/// Lookups in a copy take almost no time.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_secs(5);
-/// Longer than a node waits for a leader. Each lookup during an outage takes this long.
-const TIMEOUT: Duration = Duration::from_secs(3);
-
-#[derive(Clone)]
-struct Reader {
-    profile: Profile,
-    settings: ClientBuilder,
-    /// `None` if each lookup has a new client.
-    client: Option<Client>,
-    public_key: Option<PublicKey>,
-}
-
-impl Reader {
-    /// Fails if the answer is that of no edition.
-    async fn look_up(&self) -> Result<Verdict> {
-        let mut series = self.client.clone().map_or_else(|| self.settings.clone().build(), Ok)?.series(SERIES);
-        if let Some(key) = self.public_key {
-            series = series.verified_by([key])?;
-        }
-        let found = match series.get_many([LISTED_KEY, "absent"]).mode(Mode::Pir).await {
-            Ok(found) => found,
-            Err(error) => return Ok(Verdict::Failure(error.known_reason())),
-        };
-        ensure!(found.edition.verified == self.profile.verifies, "{:?}", found.edition);
-        let edition = match found.answers.values() {
-            [Some(value), None] => str::from_utf8(value)?.parse()?,
-            [None, _] => bail!("{} lacks a key that every edition has", found.edition.round_id),
-            _ => bail!("{} has a key that no edition has", found.edition.round_id),
-        };
-        Ok(if found.edition.possibly_old { Verdict::PossiblyOld(edition) } else { Verdict::Current(edition) })
-    }
-}
 
 /// All readers. Clones share their clients.
 #[derive(Clone)]
@@ -58,28 +27,45 @@ pub(super) struct Audience {
 }
 
 impl Audience {
-    /// A reader for each source, one that is new each time, and one without the public key.
-    pub(super) fn of(cluster: &Cluster, mirrors: &[Node], public_key: Option<PublicKey>, model: Model) -> Result<Self> {
-        let usual = |source| Profile { source, verifies: public_key.is_some(), remembers: true };
-        let any_node = usual(Source::AnyNode);
+    /// A reader for each source, one that is new each time, one without the public key, and one with each other habit. A signed
+    /// list also gets two agents. Those who ask any mirror do so over the link.
+    pub(super) async fn of(
+        cluster: &Cluster,
+        mirrors: &[Node],
+        link: &SlowLink,
+        public_key: Option<PublicKey>,
+        model: Model,
+    ) -> Result<Self> {
+        let verifies = public_key.is_some();
+        let usual = |source| Profile { source, habit: Habit::Queries, verifies, remembers: true, asks_agent: false };
+        let (any_node, any_mirror) = (usual(Source::AnyNode), usual(Source::AnyMirror));
         let mut profiles = vec![any_node, Profile { remembers: false, ..any_node }, usual(Source::Majority)];
-        profiles.extend(any_node.verifies.then_some(Profile { verifies: false, ..any_node }));
+        profiles.extend(verifies.then_some(Profile { verifies: false, ..any_node }));
         profiles.extend((0..cluster.nodes().len()).map(Source::Node).map(usual));
         profiles.extend((0..mirrors.len()).map(Source::Mirror).map(usual));
+        profiles.extend([any_mirror, Profile { habit: Habit::Automatic, ..any_mirror }]);
+        profiles.push(Profile { habit: Habit::Copy, ..any_node });
 
+        let over_link = try_join_all(mirrors.iter().map(|mirror| link.to(mirror.addresses().client))).await?;
         let at = |server: &Node| Client::builder().endpoint(server.addresses().client.to_string());
-        let reader = |profile: Profile| {
+        let mut readers = Vec::new();
+        for profile in profiles {
             let settings = match profile.source {
                 Source::AnyNode => cluster.client_builder(),
                 Source::Majority => cluster.client_builder().agreement(Agreement::Majority),
                 Source::Node(index) => at(cluster.node(index)).discover_members(false),
+                Source::AnyMirror => Client::builder().endpoints(&over_link),
                 Source::Mirror(index) => at(&mirrors[index]),
             };
-            let settings = settings.timeout(TIMEOUT);
-            let client = profile.remembers.then(|| settings.clone().build()).transpose()?;
-            Ok(Reader { profile, settings, client, public_key: public_key.filter(|_| profile.verifies) })
-        };
-        Ok(Self { readers: profiles.into_iter().map(reader).collect::<Result<_>>()?, model })
+            readers.push(Reader::with_library(profile, settings, public_key)?);
+        }
+        if let Some(key) = public_key {
+            for habit in [Habit::Queries, Habit::Copy] {
+                let profile = Profile { habit, asks_agent: true, ..any_mirror };
+                readers.push(Reader::with_agent(profile, &over_link, key).await?);
+            }
+        }
+        Ok(Self { readers, model })
     }
 
     /// Returns only if a reader gets a false verdict.
@@ -88,7 +74,7 @@ impl Audience {
             loop {
                 let begun = Instant::now();
                 self.model.judge(reader.profile, reader.look_up()).await?;
-                sleep(MAX_PAUSE.min(begun.elapsed() * PAUSE_FACTOR)).await;
+                sleep((begun.elapsed() * PAUSE_FACTOR).clamp(MIN_PAUSE, MAX_PAUSE)).await;
             }
         };
         try_join_all(self.readers.iter().map(keep_reading)).await.map(drop)

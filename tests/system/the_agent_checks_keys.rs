@@ -274,3 +274,15 @@ async fn sigterm_finishes_the_checks_in_flight() -> Result<()> {
     provider.cluster.passed();
     Ok(())
 }
+
+/// The benchmarks measure what this is for: memory that stays flat while a copy is replaced.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[tokio::test(flavor = "multi_thread")]
+async fn the_agent_runs_with_a_fixed_threshold_for_large_allocations() -> Result<()> {
+    let provider = Provider::start().await?;
+    let agent = provider.agent(&[&["--copy", "blocklist"]]).await?;
+    let environment = std::fs::read(format!("/proc/{}/environ", agent.id()))?;
+    ensure!(environment.split(|byte| *byte == 0).any(|variable| variable.starts_with(b"MALLOC_MMAP_THRESHOLD_=")));
+    provider.cluster.passed();
+    Ok(())
+}

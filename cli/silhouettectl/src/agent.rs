@@ -5,6 +5,7 @@
 //! - No verdict is cached: a list's provider could tell from a missing query that a key was checked before.
 //! - Logs, errors and metrics contain neither keys nor verdicts.
 
+mod allocator;
 mod check;
 mod connections;
 mod error;
@@ -75,6 +76,7 @@ pub(crate) struct Agent {
 impl Agent {
     /// Serves until SIGTERM arrives.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
+        allocator::restart_with_fixed_thresholds()?;
         let lists = self.lists(session)?;
         let _log = start_log(session.globals.debug)?;
         let mut terminate = signal(SignalKind::terminate())?;

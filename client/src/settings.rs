@@ -61,6 +61,12 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// How long a lookup's call waits for a busy server before a second attempt, apart from the time for its bytes and its
+    /// computation.
+    pub(crate) fn second_attempt_after(&self) -> Duration {
+        self.attempt_timeout / 5
+    }
+
     /// With less time left than this, a call begins no further attempt. It would probably get no answer, and that would
     /// turn a clear refusal into an unknown outcome.
     pub(crate) fn shortest_attempt(&self) -> Duration {

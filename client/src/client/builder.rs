@@ -69,7 +69,7 @@ impl ClientBuilder {
     }
 
     /// Sets how long a node may take to respond before the call is retried at another node; 5 s by default. Lookups leave a
-    /// silent server much sooner, and wait longer on a slow link.
+    /// silent server much sooner, wait longer on a slow link, and may make a second attempt after a fifth of this time.
     #[must_use]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.settings.attempt_timeout = timeout;

@@ -30,8 +30,6 @@ use crate::{Error, request::Connection};
 const PATIENCE: Duration = Duration::from_millis(200);
 /// How many other servers, or new connections, are tried to show that the fault is not this client's link.
 const WITNESSES: usize = 3;
-/// How long a call waits for a busy server before a second attempt, apart from the time for its bytes and its computation.
-const BUSY_AFTER: Duration = Duration::from_secs(1);
 /// The longest time in which a server that has failed must answer a health check to get calls again.
 const READMISSION_TIME: Duration = Duration::from_secs(1);
 
@@ -46,14 +44,19 @@ impl Network {
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         let second_attempt = async {
-            sleep(BUSY_AFTER + call.computing_time + self.pace.transfer_time(call.bytes)).await;
+            sleep(self.settings.second_attempt_after() + call.computing_time + self.pace.transfer_time(call.bytes))
+                .await;
             if !self.pace.take_attempt() {
                 return None;
             }
             tracing::debug!(call = call.what, "the answer is late, so a second attempt is made");
+            let late = self.candidates(call).swap_remove(0);
             let mut attempt = RetryingCall::anywhere(self, call.at_later_server(1), self.settings.timeout);
             // Boxed, since few calls get here.
-            Box::pin(attempt.try_once(&ask)).await.ok().flatten()
+            let answer = Box::pin(attempt.try_once(&ask)).await.ok()??;
+            // Otherwise a server that answers only health checks would use up the budget.
+            self.directory.refused(&late, Instant::now());
+            Some(answer)
         };
         select! {
             biased;

@@ -87,15 +87,16 @@ impl Querier<'_> {
         let first = (pace.window_bytes(Instant::now()) / bytes_per_key) as usize;
         let mut window = Window::new(first, self.table.queries_per_call(), most_calls);
         let (mut keys, mut calls) = (keys.into_iter(), FuturesOrdered::new());
-        let (mut answers, mut answered) = (Vec::new(), 0);
+        let (mut answers, mut answered, mut full_calls) = (Vec::new(), 0, 0);
         loop {
             if self.round.has_older_node.load(Ordering::Relaxed) {
                 window = Window::new(window.queries(), 1, most_calls);
             }
             while calls.len() < window.calls() && keys.len() > 0 {
                 let own: Vec<_> = keys.by_ref().take(window.per_call()).collect();
-                // The further calls of a large lookup spread over the servers.
-                calls.push_back(self.ask(own, answers.len() + calls.len()));
+                // A lookup stays at one server, unless it is so large that its calls can overlap.
+                calls.push_back(self.ask(own, full_calls));
+                full_calls += usize::from(window.has_full_calls());
             }
             let Some((of_call, time)) = calls.try_next().await? else { return Ok(answers) };
             // Only a window that was too small for the keys has been put to the test.
@@ -122,7 +123,7 @@ impl Querier<'_> {
     /// show that.
     ///
     /// Also returns how long the call took, apart from the time that is allowed for its computation.
-    async fn ask(&self, keys: Vec<Vec<u8>>, earlier_calls: usize) -> Result<(UnopenedAnswers, Duration), Error> {
+    async fn ask(&self, keys: Vec<Vec<u8>>, later_server: usize) -> Result<(UnopenedAnswers, Duration), Error> {
         let _permit = self.share.in_flight.acquire().await;
         let reader = self.reader.clone();
         let make = move |key: Vec<u8>| {
@@ -138,7 +139,7 @@ impl Querier<'_> {
         let seconds = queries.len() as f64 * self.table.plan.matrix_bytes() as f64 / SLOW_BYTES_PER_SECOND;
         let computing_time = Duration::from_secs_f64(seconds.min(MAX_COMPUTING_SECONDS));
         let bytes = queries.len() as u64 * self.bytes_per_query();
-        let call = Call { computing_time, bytes, ..QUERYING }.on(self.route).at_later_server(earlier_calls);
+        let call = Call { computing_time, bytes, ..QUERYING }.on(self.route).at_later_server(later_server);
         let begun = Instant::now();
         let answers = match self.electorate {
             None => read(self.network.look_up(call, send).await?)?,

@@ -10,8 +10,8 @@ use silhouette_proto::v1;
 use tokio::{
     runtime::Builder,
     sync::watch,
-    task::{spawn_blocking, yield_now},
-    time::{Instant, timeout},
+    task::spawn_blocking,
+    time::{Instant, sleep, timeout},
 };
 
 use super::{
@@ -89,7 +89,7 @@ async fn the_method_follows_from_the_fixed_number_of_lookups_and_their_copies_fo
 #[tokio::test]
 async fn calls_wait_for_busy_nodes_and_only_a_few_are_sent_twice() {
     let nodes = [Node::start(HeldRound::new(1)).await, Node::start(HeldRound::new(1)).await];
-    let client = client_of(&nodes).attempt_timeout(TIME_LIMIT).timeout(2 * TIME_LIMIT).build().expect("a client");
+    let client = client_of(&nodes).attempt_timeout(TIME_LIMIT / 3).build().expect("a client");
     let look_up = || client.get_many(uid(1), ["vertex-5"]).exactly(1).into_future();
     look_up().await.expect("answers");
     nodes.iter().for_each(|node| node.answer_queries(false));
@@ -97,7 +97,7 @@ async fn calls_wait_for_busy_nodes_and_only_a_few_are_sent_twice() {
     // All twenty become due for a second attempt together. The budget has three.
     let queries = || nodes.iter().map(|node| node.received().queries).sum::<u64>();
     while queries() < 1 + 20 + 3 {
-        yield_now().await;
+        sleep(Duration::from_millis(10)).await;
     }
     nodes.iter().for_each(|node| node.answer_queries(true));
     lookups.await.expect("no panic").expect("answers");
@@ -108,10 +108,10 @@ async fn calls_wait_for_busy_nodes_and_only_a_few_are_sent_twice() {
 async fn a_second_attempt_passes_by_a_node_that_answers_only_health_checks() {
     let nodes = [Node::start(HeldRound::new(1)).await, Node::start(HeldRound::new(1)).await];
     nodes[0].answer_queries(false);
-    let client = client_of(&nodes).attempt_timeout(2 * TIME_LIMIT).timeout(2 * TIME_LIMIT).build().expect("a client");
-    for _ in &nodes {
-        let lookup = client.get_many(uid(1), ["vertex-5"]).exactly(1).into_future();
-        timeout(TIME_LIMIT, lookup).await.expect("it does not wait for its attempt to time out").expect("answers");
+    // A call has no time for a retry after its first attempt.
+    let client = client_of(&nodes).attempt_timeout(TIME_LIMIT / 6).timeout(TIME_LIMIT / 6).build().expect("a client");
+    for _ in 0..6 {
+        client.get_many(uid(1), ["vertex-5"]).exactly(1).await.expect("answers");
     }
     assert_eq!(nodes[0].received().queries, 1);
 }

@@ -31,6 +31,11 @@ impl Window {
         self.queries.min(self.most_per_call)
     }
 
+    /// Whether calls have as many queries as they can.
+    pub(super) const fn has_full_calls(&self) -> bool {
+        self.queries >= self.most_per_call
+    }
+
     /// The number of calls that may be in flight.
     pub(super) fn calls(&self) -> usize {
         self.queries / self.per_call()

@@ -110,7 +110,7 @@ impl Publisher {
         };
         let Attachment { round, pruning, is_pruned } = match published.await {
             Ok(attachment) => attachment,
-            Err(error) => return Err(self.give_up(&changes.started, error).await),
+            Err(error) => return Err(self.give_up(&upload.earlier, &changes.started, error).await),
         };
         series.client.cache.note_list(&series.name, &series.public_keys, &round.id);
         if is_pruned {
@@ -241,15 +241,7 @@ impl Publisher {
         let (last, other_parts) = started.split_last().expect("a list has a part");
         // An upload can take an hour, in which lists may have expired.
         let rounds = self.series.rounds().await?;
-        if !rounds.iter().any(|round| round.uid == last.uid) {
-            return Err(self.overtaken());
-        }
-        Baseline::of(&upload.earlier).check(&rounds).map_err(|error| {
-            // Programs get the same error whether this client or the node notices the other list first.
-            let other = in_service(&rounds).map_or("", |list| &list.id);
-            let metadata = [("roundId", last.id.as_str()), ("inService", other)];
-            Error::Refused(Refusal::foreseen(Reason::ListReplaced, error.to_string(), &metadata))
-        })?;
+        self.check_not_overtaken(&upload.earlier, &rounds, last)?;
         let replaces_uid = in_service(&rounds).map(|list| list.uid.to_string()).unwrap_or_default();
         let (own, mut earlier): (Vec<_>, Vec<_>) =
             rounds.into_iter().partition(|round| started.iter().any(|part| part.uid == round.uid));
@@ -283,10 +275,15 @@ impl Publisher {
 
     /// Explains why these rounds did not become the list, and deletes them if they never will. The next publisher deletes
     /// any others.
-    async fn give_up(&self, started: &[Round], error: Error) -> Error {
+    async fn give_up(&self, earlier: &[Round], started: &[Round], error: Error) -> Error {
         use Reason::{DiskFull, Inconsistent, ListReplaced, MemoryBudgetExceeded, RoundTooLarge, TooManyRounds};
         match error.known_reason() {
-            Some(Reason::RoundNotFound | Reason::RoundGone) => self.overtaken(),
+            Some(Reason::RoundNotFound | Reason::RoundGone) => match (self.series.rounds().await, started.last()) {
+                (Ok(rounds), Some(own)) => {
+                    self.check_not_overtaken(earlier, &rounds, own).err().unwrap_or_else(|| self.overtaken())
+                }
+                _ => self.overtaken(),
+            },
             Some(ListReplaced | Inconsistent | DiskFull | MemoryBudgetExceeded | RoundTooLarge | TooManyRounds) => {
                 for round in started {
                     self.series.client.delete_unless_in_service(round.uid).await.ok();
@@ -294,6 +291,24 @@ impl Publisher {
                 error
             }
             _ => error,
+        }
+    }
+
+    /// Fails if the publisher's own round is gone, or if another list has gone into service since the series had the `earlier` rounds.
+    ///
+    /// In Silhouette 0.5 only the node noticed another list, and a rollback left the own round in place. Programs expect a
+    /// refusal in those cases.
+    fn check_not_overtaken(&self, earlier: &[Round], rounds: &[Round], own: &Round) -> Result<(), Error> {
+        let is_deleted = rounds.iter().all(|round| round.uid != own.uid);
+        let list = in_service(rounds);
+        let is_earlier_list = list.is_some_and(|list| earlier.iter().any(|round| round.uid == list.uid));
+        match Baseline::of(earlier).check(rounds) {
+            Err(error) if is_earlier_list || !is_deleted => {
+                let metadata = [("roundId", own.id.as_str()), ("inService", list.map_or("", |list| list.id.as_str()))];
+                Err(Error::Refused(Refusal::foreseen(Reason::ListReplaced, error.to_string(), &metadata)))
+            }
+            _ if is_deleted => Err(self.overtaken()),
+            _ => Ok(()),
         }
     }
 

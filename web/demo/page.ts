@@ -1,6 +1,6 @@
 /** The script of the page: checks a key, and shows the verdict beside all that the node received. */
 
-import { connect, type Lookup, type Series, SilhouetteError } from "../src/index.js";
+import { type CheckedKeys, connect, type Series, SilhouetteError } from "../src/index.js";
 import type { LocalSettings, Publication, Settings } from "./demo.js";
 
 interface SentRequest {
@@ -12,6 +12,7 @@ interface SentRequest {
 const METHODS: Record<string, { progress: string; content: string }> = {
   GetShape: { progress: "Asking for today's list", content: "the list's name and version" },
   GetHint: { progress: "Fetching the list's hint", content: "the list's identifier" },
+  DownloadEncoding: { progress: "Downloading the whole list, which is smaller", content: "the list's identifier" },
   Query: { progress: "Sending the encrypted query", content: "the encrypted query" },
 };
 
@@ -58,7 +59,7 @@ const demoFetch: typeof fetch = async (url, options) => {
   requests.push({ method, body: options?.body as Uint8Array });
   write({ detail: `${METHODS[method]?.progress}…` });
   const response = await fetch(url, options);
-  if (method !== "Query" || !tamperSwitch.checked) return response;
+  if (!["Query", "DownloadEncoding"].includes(method) || !tamperSwitch.checked) return response;
   const body = new Uint8Array(await response.arrayBuffer());
   const middle = body.length >> 1;
   return new Response(
@@ -84,37 +85,42 @@ async function check(key: string): Promise<void> {
   try {
     series ??= await openSeries();
     const begun = performance.now();
-    const lookup = await series.lookUp(key);
+    const lookup = await series.check([key]);
+    // A tiny list may be downloaded. With a copy, the next check would have no answer to tamper with.
+    if (lookup.method === "download") series = undefined;
     const time = `${Math.round(performance.now() - begun)} ms`;
     const round = lookup.possiblyOld ? `${lookup.round} (possibly old)` : lookup.round;
     write({ sent: kilobytes(lookup.bytesSent), received: kilobytes(lookup.bytesReceived), time, round });
     showVerdict(key, lookup, (await settings).publicKey);
   } catch (error) {
     write({ sent: "–", received: "–", time: "–", round: "–" });
-    showFailure(key, error);
+    showFailure(error);
   }
   showRequests();
 }
 
-function showVerdict(key: string, { value, matched, verified, signedAt }: Lookup, publicKey = ""): void {
+function showVerdict(key: string, { results: [result], verified, signedAt }: CheckedKeys, publicKey = ""): void {
   const time = signedAt?.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
   const signature = verified
     ? `✓ Signature checked with the key ${publicKey.slice(0, 8)}…\nSigned on ${time}`
     : "Not verified: this page has no public key.";
-  if (value === null) {
-    showResult("absent", "Not on the list", `${key} matches no entry.`, signature);
-  } else {
-    const remark = value.length > 0 ? `, which is listed with “${new TextDecoder().decode(value)}”` : "";
-    showResult("listed", "On the list", `It matches the entry ${matched}${remark}.`, signature);
+  switch (result?.verdict) {
+    case "listed": {
+      const remark =
+        result.value.length > 0 ? `, which is listed with “${new TextDecoder().decode(result.value)}”` : "";
+      showResult("listed", "On the list", `It matches the entry ${result.matched}${remark}.`, signature);
+      break;
+    }
+    case "unlisted":
+      showResult("absent", "Not on the list", `${key} matches no entry.`, signature);
+      break;
+    case "invalid":
+      showResult("failed", "No verdict", `“${key}” is ${result.problem}.`);
   }
 }
 
-function showFailure(key: string, error: unknown): void {
-  const reason = error instanceof SilhouetteError ? error.reason : undefined;
-  if (reason === "INVALID_KEY") {
-    const problem = describe(error).replace("key 1", () => `“${key}”`);
-    showResult("failed", "No verdict", `${problem}.`);
-  } else if (reason === "INCONSISTENT") {
+function showFailure(error: unknown): void {
+  if (error instanceof SilhouetteError && error.reason === "INCONSISTENT") {
     showResult("failed", "Tampering caught", `There is no verdict, because ${describe(error)}.`);
   } else {
     showResult("failed", "No verdict", `The lookup failed: ${describe(error)}`);

@@ -4,7 +4,8 @@
  *
  * ```ts
  * const client = await connect("https://lists.example:7604");
- * const isListed = await client.series("blocklist", { publicKey }).has("https://www.phishing.example/login");
+ * const { results } = await client.series("blocklist", { publicKey }).check(["https://www.phishing.example/login"]);
+ * console.log(results[0].verdict); // "listed", "unlisted" or "invalid"
  * ```
  *
  * @module
@@ -16,7 +17,17 @@ import { Series } from "./series.js";
 import { Endpoint } from "./transport.js";
 
 export { SilhouetteError } from "./error.js";
-export type { CallOptions, GetManyOptions, Key, Lookup, LookupDetails, Lookups, Series } from "./series.js";
+export type { Series } from "./series.js";
+export type {
+  CallOptions,
+  CheckedKeys,
+  GetManyOptions,
+  Key,
+  KeyResult,
+  Lookup,
+  LookupDetails,
+  Lookups,
+} from "./types.js";
 
 /** Settings of a client. */
 export interface Options {
@@ -42,7 +53,7 @@ export interface SeriesOptions {
 
 /** A client of one node or mirror, or of a load balancer in front of several. */
 export interface Client {
-  /** The series with this name and these public keys. Its manifest and hints are kept as long as the client. */
+  /** The series with this name and these public keys. What it has fetched of its current list is kept as long as the client. */
   series(name: string, options?: SeriesOptions): Series;
 }
 

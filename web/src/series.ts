@@ -2,81 +2,49 @@
 
 import { checkExactly, checkOptions, readKeys } from "./arguments.js";
 import { SilhouetteError } from "./error.js";
+import { Files } from "./files.js";
 import { Native } from "./native.js";
-import { type Endpoint, Requests } from "./transport.js";
+import { type Call, type Endpoint, Requests } from "./transport.js";
+import type {
+  CallOptions,
+  CheckedKeys,
+  GetManyOptions,
+  Key,
+  KeyResult,
+  Lookup,
+  LookupDetails,
+  Lookups,
+} from "./types.js";
 import { type Deadline, Queue } from "./waiting.js";
-
-/**
- * How many calls to one origin run at a time. Each has an instance of the module, of which Chromium allows about 125, and
- * browsers open only six connections to an origin.
- */
-const CONCURRENT_CALLS = 4;
 
 /** The default time limit of a call. A first lookup in a full part moves 400 KB, which takes that long at 110 kbit/s. */
 const TIMEOUT_PER_PART_MS = 30_000;
 
-/** A key as a person types it, such as a URL. A string stands for its UTF-8 bytes. */
-export type Key = string | Uint8Array;
+/**
+ * The size of a call's first request with queries, and of its largest. A server waits only 30 seconds for a request to arrive,
+ * so the size doubles while answers are quick, and halves when they are slow.
+ */
+const REQUEST_BYTES = { first: 1 << 16, most: 1 << 20 };
+const QUICK_ANSWER_MS = 1_000;
+const SLOW_ANSWER_MS = 4_000;
 
-/** Settings of a call. */
-export interface CallOptions {
-  /** Ends the call, which then fails with the signal's reason. Other calls go on. */
-  readonly signal?: AbortSignal | undefined;
+/** How many of the lists that it has warned of a series remembers. Lagging servers may alternate between a few. */
+const REMEMBERED_WARNINGS = 8;
+
+/** What a series keeps of a list. */
+interface KeptList {
+  readonly identity: string;
+  readonly parts: number;
+  readonly hints: Files;
+  readonly encodings: Files;
 }
 
-/** Settings of `getMany`. */
-export interface GetManyOptions extends CallOptions {
-  /** Sends this many queries to each part of the list, however few keys there are, so that the node does not learn their number. */
-  readonly exactly?: number | undefined;
-}
-
-/** Which list a call has read, and what that cost. */
-export interface LookupDetails {
-  /** The list that was read, such as `blocklist/7`. */
-  readonly round: string;
-  /** Whether the server could not confirm that this is the current list, or this client has seen one that was signed later. */
-  readonly possiblyOld: boolean;
-  /** Whether the list is signed with one of the series' public keys. Without `publicKey` it is always false. */
-  readonly verified: boolean;
-  /** When the list was signed, or `null` if it is not signed. Rely on it only if the list is `verified`. */
-  readonly signedAt: Date | null;
-  /** Bytes in the bodies of all requests. */
-  readonly bytesSent: number;
-  /** Bytes in the bodies of all responses. The first lookup in each list also fetches its manifest and hints. */
-  readonly bytesReceived: number;
-}
-
-/** The result of `lookUp`. */
-export interface Lookup extends LookupDetails {
-  /** The key's value, or `null` if it is not in the list. A list of bare keys has empty values. */
-  readonly value: Uint8Array | null;
-  /** The entry that matched, in its normal form, or `null`. In a list of domains it may be a parent of the key. */
-  readonly matched: string | null;
-}
-
-/** The result of `getMany`. Its arrays are in the order of the keys. */
-export interface Lookups extends LookupDetails {
-  /** Each key's value, or `null` if it is not in the list. */
-  readonly values: (Uint8Array | null)[];
-  /** The entry that each key matched, or `null`. */
-  readonly matched: (string | null)[];
-}
-
-/** What the steps of one call share. */
-interface Call {
+/** A call whose module has the verdicts. */
+interface FinishedCall {
   readonly native: Native;
-  readonly requests: Requests;
-  readonly deadline: Deadline;
+  readonly results: KeyResult[];
+  readonly details: LookupDetails;
 }
-
-/** The messages with the hint of a list's part, which have passed the check against this description. */
-interface Hint {
-  readonly description: string;
-  readonly messages: Uint8Array[];
-}
-
-/** By origin and not by client, since a program may connect anew for each lookup. */
-const queues = new Map<string, Queue>();
 
 /** A list that is replaced as a whole while clients read it. */
 export class Series {
@@ -85,16 +53,14 @@ export class Series {
   readonly #publicKeys: string[];
   readonly #endpoint: Endpoint;
   readonly #timeoutMs: number | undefined;
-  readonly #queue: Queue;
-  /** One call at a time downloads a manifest or hint, which the others then find. If it fails or is aborted, the next one tries. */
-  readonly #downloads = new Queue(1);
+  /** One call at a time fetches the first manifest, which the others then find. If it fails or is aborted, the next one tries. */
+  readonly #firstChoice = new Queue(1);
   /** What the module wants to remember of the list that was read last, including its manifest. */
   #knownList: Uint8Array | undefined;
-  /** The number of that list's parts. */
-  #parts = 1;
-  /** By the index of their part. A call that fails leaves those that it has downloaded to the next. */
-  readonly #hints: (Hint | undefined)[] = [];
-  readonly #roundsWarnedOf = new Set<string>();
+  /** The files of that list. Those of its predecessor are dropped. */
+  #kept: KeptList | undefined;
+  #roundsWarnedOf: string[] = [];
+  #hasWarnedOfLength = false;
 
   /** Use `client.series(name)`. */
   constructor(name: string, publicKeys: string[], endpoint: Endpoint, timeoutMs: number | undefined) {
@@ -102,8 +68,15 @@ export class Series {
     this.#publicKeys = publicKeys;
     this.#endpoint = endpoint;
     this.#timeoutMs = timeoutMs;
-    this.#queue = queues.get(endpoint.url.origin) ?? new Queue(CONCURRENT_CALLS);
-    queues.set(endpoint.url.origin, this.#queue);
+  }
+
+  /**
+   * Gives each key its own result, all from the same list: listed, unlisted or invalid. The node sees how many keys there are,
+   * unless `exactly` hides that.
+   */
+  async check(keys: Iterable<Key> & object, options: GetManyOptions = {}): Promise<CheckedKeys> {
+    const { results, details } = await this.#call(keys, options);
+    return { results, ...details };
   }
 
   /** Returns whether the key is in the newest list. Otherwise it is like `get`. */
@@ -117,8 +90,8 @@ export class Series {
    */
   async get(key: Key, options?: CallOptions): Promise<Uint8Array | null> {
     const { value, round, possiblyOld } = await this.lookUp(key, options);
-    if (possiblyOld && !this.#roundsWarnedOf.has(round)) {
-      this.#roundsWarnedOf.add(round);
+    if (possiblyOld && !this.#roundsWarnedOf.includes(round)) {
+      this.#roundsWarnedOf = [round, ...this.#roundsWarnedOf].slice(0, REMEMBERED_WARNINGS);
       console.warn(`${round} may be out of date: no server could confirm that it is the current list`);
     }
     return value;
@@ -131,85 +104,89 @@ export class Series {
     return { value: values[0] ?? null, matched: matched[0] ?? null, ...details };
   }
 
-  /** Looks up several keys in the same list. The node sees how many there are, unless `exactly` hides that. */
+  /**
+   * Like `check`, but one invalid key fails the call. A hash of another length than the list's counts as not listed, with one
+   * warning on the console.
+   */
   async getMany(keys: Iterable<Key> & object, options: GetManyOptions = {}): Promise<Lookups> {
+    const { native, results, details } = await this.#call(keys, options);
+    const warning = native.text("refuse_invalid_keys");
+    if (warning && !this.#hasWarnedOfLength) {
+      this.#hasWarnedOfLength = true;
+      console.warn(`${details.round}: ${warning}`);
+    }
+    const hits = results.map((result) => (result.verdict === "listed" ? result : undefined));
+    return {
+      values: hits.map((hit) => hit?.value ?? null),
+      matched: hits.map((hit) => hit?.matched ?? null),
+      ...details,
+    };
+  }
+
+  async #call(keys: Iterable<Key>, options: GetManyOptions): Promise<FinishedCall> {
     checkOptions(options, "exactly", "signal");
     const bytes = readKeys(keys);
-    checkExactly(options.exactly, bytes.length);
+    const { exactly, signal } = options;
+    checkExactly(exactly, bytes.length);
     // The number of parts may become known while the call runs or waits.
-    const timeoutMs = () => this.#timeoutMs ?? TIMEOUT_PER_PART_MS * this.#parts;
-    const deadline = this.#endpoint.deadline(timeoutMs, options.signal);
+    const timeoutMs = () => this.#timeoutMs ?? TIMEOUT_PER_PART_MS * (this.#kept?.parts ?? 1);
+    const deadline = this.#endpoint.deadline(timeoutMs, signal);
     try {
-      return await this.#queue.run(deadline, () => this.#read(bytes, options.exactly, deadline));
+      return await this.#endpoint.link.calls.run(deadline, () => this.#read(bytes, exactly, deadline));
     } finally {
       deadline.release();
     }
   }
 
-  async #read(keys: Uint8Array[], exactly: number | undefined, deadline: Deadline): Promise<Lookups> {
+  async #read(keys: Uint8Array[], exactly: number | undefined, deadline: Deadline): Promise<FinishedCall> {
     const native = await Native.create();
     native.run("set_series", `${this.name}`);
     for (const publicKey of this.#publicKeys) native.run("add_public_key", publicKey);
     for (const key of keys) native.run("add_key", key);
     const call = { native, deadline, requests: new Requests(this.#endpoint, deadline, native) };
     for (let retries = 0; ; retries++) {
-      const parts = await this.#chooseList(call);
-      let queries: number;
+      const list = await this.#chooseList(call);
+      let queries: number | undefined;
       try {
-        for (let part = 0; part < parts; part++) await this.#loadHint(call, part);
-        queries = await sendQueries(call, exactly);
+        if (!(await loadDownload(call, list.encodings, exactly))) {
+          await list.hints.load(call);
+          queries = await sendQueries(call);
+        }
       } catch (error) {
         if (!(error instanceof SilhouetteError && error.reason === "ROUND_NOT_FOUND")) throw error;
         // The list was deleted meanwhile, or a mirror lags. No answer has been decrypted, so the keys play no part in the retry.
         await deadline.backOff(retries);
         continue;
       }
-      return openAnswers(call, queries);
+      // No request, and no change of a cache, may follow.
+      if (queries === undefined) native.run("read_download");
+      else await openAnswers(call, queries);
+      const results = keys.map((_, index) => readResult(native, index));
+      return { native, results, details: readDetails(call, queries === undefined ? "download" : "queries") };
     }
   }
 
-  /** Returns the number of parts of the list that the module has chosen. */
-  async #chooseList(call: Call): Promise<number> {
-    await this.#withDownload(
-      call,
-      () => this.#knownList !== undefined,
-      async () => {
-        await askForList(call, this.#knownList);
-        this.#knownList = call.native.run("to_remember", this.#knownList);
-      },
-    );
-    this.#parts = Number(call.native.text("parts"));
-    this.#hints.splice(this.#parts);
-    return this.#parts;
-  }
-
-  async #loadHint(call: Call, part: number): Promise<void> {
-    const { native, requests, deadline } = call;
-    const description = native.run("description", "", part).join();
-    const cached = () => (this.#hints[part]?.description === description ? this.#hints[part].messages : undefined);
-    // Preparing a large part for queries takes tens of milliseconds.
-    if (part > 0) await deadline.yield();
-    await this.#withDownload(
-      call,
-      () => cached() !== undefined,
-      async () => {
-        const messages = cached() ?? (await requests.stream("GetHint", native.run("hint_request", "", part)));
-        for (const message of messages) native.run("add_hint", message, part);
-        native.run("check_hint", "", part);
-        this.#hints[part] = { description, messages };
-      },
-    );
-  }
-
-  /** Runs a step that downloads something unless it is cached. Only such downloads take turns. */
-  async #withDownload({ deadline }: Call, isCached: () => boolean, step: () => Promise<void>): Promise<void> {
-    const downloadUnlessCached = async (): Promise<boolean> => {
-      if (isCached()) return false;
-      await step();
+  /** Lets the module choose a list, and returns what the series has of it. */
+  async #chooseList(call: Call): Promise<KeptList> {
+    const { native, deadline } = call;
+    const choose = async (): Promise<void> => {
+      await askForList(call, this.#knownList);
+      this.#knownList = native.run("to_remember", this.#knownList);
+    };
+    const chooseIfFirst = async (): Promise<boolean> => {
+      if (this.#knownList) return false;
+      await choose();
       return true;
     };
-    const hasRun = !isCached() && (await this.#downloads.run(deadline, downloadUnlessCached));
-    if (!hasRun) await step();
+    const hasChosen = !this.#knownList && (await this.#firstChoice.run(deadline, chooseIfFirst));
+    if (!hasChosen) await choose();
+
+    const identity = native.run("list_identity").join();
+    if (this.#kept?.identity !== identity) {
+      const parts = Number(native.text("parts"));
+      this.#kept = { identity, parts, hints: new Files("hint", parts), encodings: new Files("encoding", parts) };
+    }
+    return this.#kept;
   }
 }
 
@@ -218,7 +195,8 @@ async function askForList({ native, requests, deadline }: Call, known: Uint8Arra
   let next = native.text("begin_choice", known, Date.now());
   while (next !== "read") {
     try {
-      const response = await requests.unary("GetShape", native.run("shape_request"), { mayRetry: next === "ask" });
+      const retry = next === "ask" ? "until the timeout" : "never";
+      const response = await requests.unary("GetShape", native.run("shape_request"), retry);
       next = native.text("on_shape", response);
     } catch (error) {
       deadline.signal.throwIfAborted();
@@ -228,35 +206,64 @@ async function askForList({ native, requests, deadline }: Call, known: Uint8Arra
   }
 }
 
+/** Gives the module the whole list, if the series has it or this call justifies its download. Returns whether it did. */
+async function loadDownload(call: Call, encodings: Files, exactly: number | undefined): Promise<boolean> {
+  if (call.native.text("plan", "", exactly) !== "download" && !encodings.areComplete) return false;
+  try {
+    await encodings.load(call);
+    return true;
+  } catch (error) {
+    call.deadline.signal.throwIfAborted();
+    if (!(error instanceof SilhouetteError) || ["INCONSISTENT", "ROUND_NOT_FOUND"].includes(error.reason)) throw error;
+    // The server refuses or is busy, or it or a proxy lacks the route. If it is down, the queries will say so.
+    return false;
+  }
+}
+
 /**
  * Sends the queries for all keys and dummies to every part, and returns their number. Each takes tens of milliseconds to make.
  * Requests go one at a time, since a server gives a lone query all its idle cores.
  */
-async function sendQueries({ native, requests, deadline }: Call, exactly: number | undefined): Promise<number> {
-  const queries = Number(native.text("begin_queries", "", exactly));
+async function sendQueries({ native, requests, deadline }: Call): Promise<number> {
+  const queries = Number(native.text("begin_queries"));
+  let requestBytes = REQUEST_BYTES.first;
   for (let query = 0; query < queries; query++) {
     await deadline.yield();
-    const request = native.run("add_query");
-    if (request.length > 0) native.run("add_answers", await requests.unary("Query", request));
+    const request = native.run("add_query", "", requestBytes);
+    if (request.length === 0) continue;
+    const begun = performance.now();
+    native.run("add_answers", await requests.unary("Query", request));
+    const elapsedMs = performance.now() - begun;
+    if (elapsedMs < QUICK_ANSWER_MS) requestBytes = Math.min(2 * requestBytes, REQUEST_BYTES.most);
+    if (elapsedMs > SLOW_ANSWER_MS) requestBytes = Math.max(requestBytes / 2, REQUEST_BYTES.first);
   }
   return queries;
 }
 
-/** Decrypts and checks the answers. No request, and no change of a cache, may follow. */
-async function openAnswers({ native, requests, deadline }: Call, queries: number): Promise<Lookups> {
+/** Decrypts and checks the answers. */
+async function openAnswers({ native, deadline }: Call, queries: number): Promise<void> {
   for (let query = 0; query < queries; query++) {
     await deadline.yield();
     native.run("open_answer");
   }
-  const hits = [...native.run("finish")];
+  native.run("finish_queries");
+}
+
+function readResult(native: Native, index: number): KeyResult {
+  const verdict = native.text("verdict", "", index);
+  if (verdict === "unlisted") return { verdict };
+  if (verdict !== "listed") return { verdict: "invalid", problem: native.text("problem", "", index) };
+  return { verdict, matched: native.text("matched", "", index), value: native.run("value", "", index) };
+}
+
+function readDetails({ native, requests }: Call, method: LookupDetails["method"]): LookupDetails {
   const [possiblyOld, verified, signedMs, round = ""] = native.text("list_details").split("\n");
   return {
-    values: hits.map((isHit, index) => (isHit ? native.run("value", "", index) : null)),
-    matched: hits.map((isHit, index) => (isHit ? native.text("matched", "", index) : null)),
     round,
     possiblyOld: possiblyOld === "true",
     verified: verified === "true",
     signedAt: signedMs ? new Date(Number(signedMs)) : null,
+    method,
     bytesSent: requests.bytesSent,
     bytesReceived: requests.bytesReceived,
   };

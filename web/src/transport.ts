@@ -1,12 +1,12 @@
-/** Calls a node by gRPC-Web: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-WEB.md */
+/** Calls a node by gRPC-Web, and repeats requests that fail. */
 
 import { SilhouetteError } from "./error.js";
+import { FrameReader, frame } from "./frames.js";
+import { Link } from "./link.js";
 import { fromBase64, type Native } from "./native.js";
+import { type Outcome, Race, type TemporaryFailure } from "./race.js";
 import { Deadline } from "./waiting.js";
 
-/** A frame begins with one byte of flags and four of length. */
-const HEADER_BYTES = 5;
-const TRAILERS_FLAG = 0x80;
 /** The codes RESOURCE_EXHAUSTED and UNAVAILABLE, with which a node asks for a retry. */
 const TEMPORARY_CODES = ["8", "14"];
 /** The HTTP statuses of a proxy that limits rates, or that cannot reach one of its servers. */
@@ -19,9 +19,12 @@ const TEMPORARY_STATUSES = [429, 502, 503, 504];
 const FIRST_CONTACT_ATTEMPTS = 20;
 /** Their pauses double only this often, so that all of them take about five seconds. */
 const FIRST_CONTACT_DOUBLINGS = 2;
+/** Enough to get past a dead server behind a proxy, and too few to delay a call that has another way. */
+const BRIEF_ATTEMPTS = 3;
 
 /** A node, mirror or proxy: how to reach it, and how that went so far. */
 export class Endpoint {
+  readonly link: Link;
   hasAnswered = false;
   /** The last temporary failure, unless an answer has arrived since. */
   failure: SilhouetteError | undefined;
@@ -30,7 +33,14 @@ export class Endpoint {
     readonly url: URL,
     readonly token: string | undefined,
     readonly fetch: typeof globalThis.fetch,
-  ) {}
+  ) {
+    this.link = Link.to(url);
+  }
+
+  noteAnswer(): void {
+    this.hasAnswered = true;
+    this.failure = undefined;
+  }
 
   /** Starts the clock of a call. If its time runs out while requests are failing, their error says more than a timeout. */
   deadline(timeoutMs: () => number, signal: AbortSignal | undefined): Deadline {
@@ -44,10 +54,26 @@ export class Endpoint {
   }
 }
 
-/** A request has failed, and the same one may succeed after `afterMs`. */
-interface TemporaryFailure {
-  readonly error: SilhouetteError;
-  readonly afterMs: number;
+/** What the steps of one call share. */
+export interface Call {
+  readonly native: Native;
+  readonly requests: Requests;
+  readonly deadline: Deadline;
+}
+
+/** For how long a request is repeated after temporary failures. */
+type Retry = "until the timeout" | "briefly" | "never";
+
+/** A request, and what becomes of its response. */
+interface Exchange {
+  readonly method: string;
+  readonly retry: Retry;
+  /** The message for the next attempt. It is empty if nothing is left to ask for. */
+  readonly request: () => Uint8Array;
+  /** Takes a message of the response, and returns whether the next attempt would ask for less. */
+  readonly onMessage: (message: Uint8Array) => boolean;
+  /** Whether an attempt that is under way goes on for a while after the call has ended. */
+  readonly outlivesCall: boolean;
 }
 
 /** Sends the requests of one call, and counts their bytes. */
@@ -64,38 +90,61 @@ export class Requests {
     this.#native = native;
   }
 
-  /** Calls a method that answers with one message. */
-  async unary(method: string, request: Uint8Array, { mayRetry } = { mayRetry: true }): Promise<Uint8Array> {
-    const [message] = await this.stream(method, request, { mayRetry });
-    if (!message) throw new SilhouetteError("INCONSISTENT", `the response to ${method} is empty`);
-    return message;
+  /** Calls a method that answers with one message. Every attempt sends the same bytes, so that no secret serves two queries. */
+  async unary(method: string, request: Uint8Array, retry: Retry = "until the timeout"): Promise<Uint8Array> {
+    let response: Uint8Array | undefined;
+    const onMessage = (message: Uint8Array): boolean => {
+      response = message;
+      return false;
+    };
+    await this.send({ method, retry, request: () => request, onMessage, outlivesCall: false });
+    if (!response) throw new SilhouetteError("INCONSISTENT", `the response to ${method} is empty`);
+    return response;
   }
 
-  /** Calls a method, and returns its messages. A retry sends the same bytes, so that no secret serves two queries. */
-  async stream(method: string, request: Uint8Array, { mayRetry } = { mayRetry: true }): Promise<Uint8Array[]> {
-    const body = frame(request);
-    for (let retries = 0; ; retries++) {
-      this.#deadline.signal.throwIfAborted();
-      // The caller's own `fetch` may ignore the signal.
-      const outcome = await this.#deadline.wait(this.#post(method, body));
-      if (Array.isArray(outcome)) return outcome;
-      this.#endpoint.failure = outcome.error;
-      if (!mayRetry || outcome.afterMs > this.#deadline.remainingMs) throw outcome.error;
-      const isFirstContact = !this.#endpoint.hasAnswered && outcome.error.reason === "UNREACHABLE";
-      if (isFirstContact && retries + 1 >= FIRST_CONTACT_ATTEMPTS) throw outcome.error;
-      const doublings = isFirstContact ? Math.min(retries, FIRST_CONTACT_DOUBLINGS) : retries;
-      await this.#deadline.backOff(doublings, outcome.afterMs);
+  /** Sends a request until it is answered in full. */
+  async send(exchange: Exchange): Promise<void> {
+    const { retry } = exchange;
+    let retries = 0;
+    const onMessage = (message: Uint8Array): boolean => {
+      const hasProgressed = exchange.onMessage(message);
+      if (hasProgressed) retries = 0;
+      return hasProgressed;
+    };
+    for (; ; retries++) {
+      const outcome = await this.#race({ ...exchange, onMessage });
+      if (outcome === "answered") return;
+      const { error, afterMs } = outcome;
+      this.#endpoint.failure = error;
+      if (retry === "never" || afterMs > this.#deadline.remainingMs) throw error;
+      if (retry === "briefly" && (afterMs > 0 || retries + 1 >= BRIEF_ATTEMPTS)) throw error;
+      const isFirstContact = !this.#endpoint.hasAnswered && error.reason === "UNREACHABLE";
+      if (isFirstContact && retries + 1 >= FIRST_CONTACT_ATTEMPTS) throw error;
+      await this.#deadline.backOff(isFirstContact ? Math.min(retries, FIRST_CONTACT_DOUBLINGS) : retries, afterMs);
     }
   }
 
+  #race(exchange: Exchange): Promise<Outcome> {
+    const { link, url } = this.#endpoint;
+    const giveUp = () => ({ error: new SilhouetteError("TIMED_OUT", `${url} did not answer`), afterMs: 0 });
+    return Race.run(link, this.#deadline, {
+      bytes: exchange.request().length,
+      attempt: (signal, onAnswer) => this.#post(exchange, signal, onAnswer),
+      silenceFailure: exchange.retry === "never" ? giveUp() : undefined,
+      outlivesCall: exchange.outlivesCall,
+    });
+  }
+
   /** Sends a request once. Throws if a retry would not help. */
-  async #post(method: string, body: Uint8Array<ArrayBuffer>): Promise<Uint8Array[] | TemporaryFailure> {
+  async #post({ method, request, onMessage }: Exchange, signal: AbortSignal, onAnswer: () => void): Promise<Outcome> {
+    const message = request();
+    if (message.length === 0) return "answered";
     const { url, token, fetch } = this.#endpoint;
     const headers = new Headers({ "content-type": "application/grpc-web+proto", "x-grpc-web": "1" });
     if (token !== undefined) headers.set("authorization", `Bearer ${token}`);
-    let response: Response;
-    let bytes: Uint8Array;
+    const body = frame(message);
     this.bytesSent += body.length;
+    let response: Response;
     try {
       response = await fetch(new URL(`silhouette.v1.Retrieval/${method}`, url), {
         method: "POST",
@@ -104,24 +153,34 @@ export class Requests {
         // Cookies would tie a visitor's lookups together, and the page's address may contain the key.
         credentials: "omit",
         referrerPolicy: "strict-origin",
-        signal: this.#deadline.signal,
+        signal,
       });
-      bytes = new Uint8Array(await response.arrayBuffer());
     } catch (cause) {
       return this.#onNetworkError(cause);
     }
-    this.bytesReceived += bytes.length;
-    if (!response.ok || !response.headers.get("content-type")?.startsWith("application/grpc")) {
-      return this.#onHttpError(response);
+    const isGrpc = response.ok && response.headers.get("content-type")?.startsWith("application/grpc");
+    const frames = new FrameReader();
+    for await (const chunk of readBody(response)) {
+      // The caller's own `fetch` may ignore the signal.
+      signal.throwIfAborted();
+      if ("cause" in chunk) return this.#onNetworkError(chunk.cause);
+      this.bytesReceived += chunk.length;
+      if (!isGrpc) continue;
+      const messages = frames.add(chunk);
+      if (!frames.hasMessage) continue;
+      this.#endpoint.noteAnswer();
+      onAnswer();
+      for (const message of messages) onMessage(message);
     }
-    const { messages, trailers } = unframe(bytes);
-    // A refusal without messages has its status in the headers.
-    const status = trailers ?? response.headers;
+    return isGrpc ? this.#onStatus(frames.trailers ?? response.headers) : this.#onHttpError(response);
+  }
+
+  /** The status is in the trailers, or in the headers of a refusal without messages. */
+  #onStatus(status: Headers): Outcome {
     const code = status.get("grpc-status");
     if (code === null) throw this.#foreign("does not act as a node's --web-addr: its response has no gRPC status");
-    this.#endpoint.hasAnswered = true;
-    this.#endpoint.failure = undefined;
-    if (code === "0") return messages;
+    this.#endpoint.noteAnswer();
+    if (code === "0") return "answered";
     const error = this.#readRefusal(status);
     if (!TEMPORARY_CODES.includes(code)) throw error;
     // An overloaded server says how long to stay away.
@@ -175,25 +234,14 @@ function retryAfterMs(headers: Headers): number {
   return Math.max(waitMs || 0, 0);
 }
 
-function frame(message: Uint8Array): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(HEADER_BYTES + message.length);
-  new DataView(bytes.buffer).setUint32(1, message.length);
-  bytes.set(message, HEADER_BYTES);
-  return bytes;
-}
-
-function unframe(bytes: Uint8Array): { messages: Uint8Array[]; trailers?: Headers } {
-  const view = new DataView(bytes.buffer);
-  const messages: Uint8Array[] = [];
-  for (let start = 0; start + HEADER_BYTES <= bytes.length; ) {
-    const end = start + HEADER_BYTES + view.getUint32(start + 1);
-    const content = bytes.subarray(start + HEADER_BYTES, end);
-    if (view.getUint8(start) & TRAILERS_FLAG) {
-      const fields = new TextDecoder().decode(content).matchAll(/^([\w-]+):([ -~]*)/gm);
-      return { messages, trailers: new Headers([...fields].map(([, name = "", value = ""]) => [name, value])) };
-    }
-    messages.push(content);
-    start = end;
+/** The bytes of a body as they arrive, and at the end the cause if it breaks off. */
+async function* readBody(response: Response): AsyncGenerator<Uint8Array | { cause: unknown }> {
+  try {
+    // The caller's own `fetch` may have another kind of stream.
+    const reader = response.body?.getReader?.();
+    if (!reader) return yield new Uint8Array(await response.arrayBuffer());
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) yield chunk.value;
+  } catch (cause) {
+    yield { cause };
   }
-  return { messages };
 }

@@ -1,7 +1,7 @@
 /** The ways in which a lookup waits. Each of them ends when the caller aborts, or when the time is up. */
 
 /** Browsers and Node.js run a timer with a longer delay at once. */
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
+export const LONGEST_TIMER_MS = 2 ** 31 - 1;
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 2_000;
 
@@ -33,8 +33,12 @@ export class Deadline {
     };
   }
 
+  get timeoutMs(): number {
+    return this.#timeoutMs();
+  }
+
   get remainingMs(): number {
-    return this.#timeoutMs() - (performance.now() - this.#begun);
+    return this.timeoutMs - (performance.now() - this.#begun);
   }
 
   /** Waits for the promise, but no longer than the call may. */

@@ -43,7 +43,7 @@ export function connectIn(page: Page, url: string, options: Omit<Options, "fetch
 }
 
 /** The calls of a series that lives in a page. Their errors keep their reasons. */
-export type SeriesInPage = Pick<Series, "has" | "get" | "lookUp" | "getMany">;
+export type SeriesInPage = Pick<Series, "check" | "has" | "get" | "lookUp" | "getMany">;
 
 export function seriesIn(client: JSHandle<Client>, name: string, options?: SeriesOptions): SeriesInPage {
   const forward =
@@ -64,5 +64,11 @@ export function seriesIn(client: JSHandle<Client>, name: string, options?: Serie
       if (error) throw Object.assign(new Error(), error);
       return result;
     };
-  return { has: forward("has"), get: forward("get"), lookUp: forward("lookUp"), getMany: forward("getMany") };
+  return {
+    check: forward("check"),
+    has: forward("has"),
+    get: forward("get"),
+    lookUp: forward("lookUp"),
+    getMany: forward("getMany"),
+  };
 }

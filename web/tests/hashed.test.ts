@@ -68,7 +68,9 @@ test("each known key has the same normal form as in Rust", async () => {
         ({ matched }) => matched ?? "(not listed)",
         ({ reason }) => (reason === "INVALID_KEY" ? null : reason),
       );
-      if (normal !== example.normal) found.push({ ...example, normal });
+      // Publishers skip this name, since every hosts file has it.
+      const expected = example.normal === "localhost" ? "(not listed)" : example.normal;
+      if (normal !== expected) found.push({ ...example, normal });
     }
   }
   assert.deepEqual(found, []);

@@ -236,7 +236,12 @@ test("TypeScript finds the package's types", () => {
     const { signal } = new AbortController();
     export const entries: (string | null)[] = (await series.getMany(new Set(["key"]), { exactly: 4, signal })).matched;
     // @ts-expect-error: a string is not a list of keys.
-    await series.getMany("key");`;
+    await series.getMany("key");
+    for (const result of (await series.check(["key"])).results) {
+      // @ts-expect-error: only a listed key has a match, so a missing one cannot pass for "unlisted".
+      result.matched;
+      const text: string = result.verdict === "listed" ? result.matched : result.verdict === "invalid" ? result.problem : "";
+    }`;
   writeFileSync(join(project, "use.mts"), source);
   assert.equal(run(resolve("node_modules/.bin/tsc"), "--noEmit", "--strict", "--module", "nodenext", "use.mts"), "");
 });

@@ -63,6 +63,7 @@ test("verdicts are verified; the first moves at most 75 KB, and a further one 50
 
 test("an invalid key gets no verdict", async () => {
   assert.match(await check(await open(), "two words"), /^No verdict\s+“two words” is not a valid host name/);
+  assert.match(await check(await open(), "(https://phishing.example/a)"), /^No verdict/);
 });
 
 test("the page catches a tampered answer, whether or not the site is listed", async () => {

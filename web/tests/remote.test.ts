@@ -69,6 +69,18 @@ test("without a public key, the program and the page say that verdicts are not v
   assert.doesNotMatch(await page.locator("header").innerText(), /cannot forge/);
 });
 
+test("the page downloads a tiny list that is open for download, and still catches tampering", async (context) => {
+  const open = new LocalNode();
+  context.after(() => open.stop());
+  await open.start("*", "--public-downloads=tiny");
+  await open.publish("tiny", ["phishing.example"], "--keys=domain");
+  const [page] = await checkListedSite(context, { url: `http://${open.webAddress}`, series: "tiny" });
+  assert.match(await page.locator("#result").innerText(), /^On the list/);
+  assert.match(await page.locator("#requests").innerText(), /DownloadEncoding/);
+  await page.getByLabel("Tamper").check();
+  await page.getByText("Tampering caught").waitFor();
+});
+
 test("a mistake ends the program with an error that names the variable or setting to correct", async (context) => {
   const otherSite = await servePackage();
   context.after(() => otherSite.stop());

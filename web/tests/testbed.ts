@@ -22,11 +22,11 @@ export class Testbed {
   page!: Page;
   site!: Site;
 
-  /** `prepare` runs once everything has started. */
-  constructor(prepare: () => Promise<void>) {
+  /** `prepare` runs once everything has started. The flags are for the node. */
+  constructor(prepare: () => Promise<void>, ...flags: string[]) {
     before(async () => {
       this.site = await servePackage();
-      await this.node.start("*");
+      await this.node.start("*", ...flags);
       await this.proxy.start(this.node.webAddress, this.site.origin);
       this.publicKey = await this.node.createKey(KEY_FILE);
       this.browser = await startChromium();

@@ -8,11 +8,13 @@
 use std::{cell::RefCell, mem};
 
 use prost::Message as _;
-use silhouette_lists::{ChoiceStep, ChosenList, Hit, KnownList, ListChoice, Manifest, PublicKey};
+use silhouette_lists::{ChoiceStep, ChosenList, Hit, KnownList, ListChoice, Manifest, PublicKey, Verdict};
 use silhouette_proto::v1::GetShapeResponse;
 
 use crate::{
-    lookup::{List, Lookup, LookupError, Part},
+    error::LookupError,
+    list::{File, List, Part},
+    lookup::Lookup,
     status,
 };
 
@@ -24,8 +26,10 @@ struct State {
     keys: Vec<Vec<u8>>,
     choice: ListChoice,
     list: Option<List>,
+    /// The number of lookups in each part, including dummies.
+    lookups: u64,
     lookup: Option<Lookup>,
-    verdicts: Vec<Option<Hit>>,
+    verdicts: Vec<Verdict>,
 }
 
 impl State {
@@ -56,8 +60,15 @@ impl State {
         self.lookup.as_mut().ok_or(LookupError::Order)
     }
 
+    fn verdict(&self, index: u64) -> Option<&Verdict> {
+        self.verdicts.get(usize::try_from(index).ok()?)
+    }
+
     fn hit(&self, index: u64) -> Result<&Hit, LookupError> {
-        usize::try_from(index).ok().and_then(|index| self.verdicts.get(index)?.as_ref()).ok_or(LookupError::Order)
+        match self.verdict(index) {
+            Some(Verdict::Listed(hit)) => Ok(hit),
+            _ => Err(LookupError::Order),
+        }
     }
 }
 
@@ -150,47 +161,84 @@ extern "C" fn to_remember() -> isize {
     })
 }
 
-/// Returns the number of the list's parts, as text. The next four steps take the index of one.
+/// Returns bytes that are equal for lists with the same files.
+#[unsafe(no_mangle)]
+extern "C" fn list_identity() -> isize {
+    step(|state, _| Ok(state.list()?.identity()))
+}
+
+/// Fixes the number of lookups, which follows from the number of keys if `exactly` is 0. Returns the method that suits it:
+/// `download` or `queries`.
+#[unsafe(no_mangle)]
+extern "C" fn plan(exactly: u64) -> isize {
+    step(|state, _| {
+        let list = state.list.as_ref().ok_or(LookupError::Order)?;
+        state.lookups = list.lookups(state.keys.len(), (exactly > 0).then_some(exactly));
+        Ok(if list.is_worth_downloading(state.lookups) { "download" } else { "queries" }.into())
+    })
+}
+
+/// Returns the number of the list's parts, as text. The steps from here to [`reuse_file`] take the index of one.
 #[unsafe(no_mangle)]
 extern "C" fn parts() -> isize {
     step(|state, _| Ok(state.list()?.parts.len().to_string().into()))
 }
 
-/// Returns bytes that are equal for equal descriptions.
+/// Takes the kind of file: `hint` or `encoding`.
 #[unsafe(no_mangle)]
-extern "C" fn description(part: u64) -> isize {
-    step(|state, _| Ok(state.part(part)?.shape.encode_to_vec()))
+extern "C" fn begin_file(part: u64) -> isize {
+    step(|state, kind| {
+        state.part(part)?.begin(if kind == b"hint" { File::Hint } else { File::Encoding });
+        Ok(Vec::new())
+    })
+}
+
+/// Returns the request for the rest of the file, or nothing if it is complete.
+#[unsafe(no_mangle)]
+extern "C" fn file_request(part: u64) -> isize {
+    step(|state, _| Ok(state.part(part)?.request()?.unwrap_or_default()))
+}
+
+/// Takes a response to that request. Returns whether the file has grown, as text.
+#[unsafe(no_mangle)]
+extern "C" fn add_to_file(part: u64) -> isize {
+    step(|state, response| Ok(state.part(part)?.add(response)?.to_string().into()))
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn hint_request(part: u64) -> isize {
-    step(|state, _| Ok(state.part(part)?.hint_request()))
+extern "C" fn check_file(part: u64) -> isize {
+    step(|state, _| state.part(part)?.end(false).map(|()| Vec::new()))
 }
 
+/// Replaces [`check_file`] if the same responses have passed that step before, in a list with the same identity.
 #[unsafe(no_mangle)]
-extern "C" fn add_hint(part: u64) -> isize {
-    step(|state, response| state.part(part)?.add_hint(response).map(|()| Vec::new()))
+extern "C" fn reuse_file(part: u64) -> isize {
+    step(|state, _| state.part(part)?.end(true).map(|()| Vec::new()))
 }
 
+/// Finds the verdicts in the encodings of all parts, in place of the steps from here to [`finish_queries`].
 #[unsafe(no_mangle)]
-extern "C" fn check_hint(part: u64) -> isize {
-    step(|state, _| state.part(part)?.check_hint().map(|()| Vec::new()))
+extern "C" fn read_download() -> isize {
+    step(|state, _| {
+        state.verdicts = state.list.as_ref().ok_or(LookupError::Order)?.read_download(&state.keys, state.lookups)?;
+        Ok(Vec::new())
+    })
 }
 
-/// Returns the number of queries in all parts, as text. With 0 for `exactly`, it follows from the number of keys.
+/// Returns the number of queries in all parts, as text.
 #[unsafe(no_mangle)]
-extern "C" fn begin_queries(exactly: u64) -> isize {
+extern "C" fn begin_queries() -> isize {
     step(|state, _| {
         let list = state.list.as_ref().ok_or(LookupError::Order)?;
-        let lookup = state.lookup.insert(list.look_up(&state.keys, (exactly > 0).then_some(exactly))?);
+        let lookup = state.lookup.insert(list.query(&state.keys, state.lookups)?);
         Ok(lookup.remaining_queries().to_string().into())
     })
 }
 
-/// Returns a request to send, or nothing if the request has room for more queries.
+/// Returns a request to send, or nothing if a request of this many bytes has room for more queries.
 #[unsafe(no_mangle)]
-extern "C" fn add_query() -> isize {
-    step(|state, _| Ok(state.lookup()?.current_part()?.add_query()?.unwrap_or_default()))
+extern "C" fn add_query(most_bytes: u64) -> isize {
+    step(|state, _| Ok(state.lookup()?.current_part()?.add_query(most_bytes)?.unwrap_or_default()))
 }
 
 #[unsafe(no_mangle)]
@@ -203,12 +251,42 @@ extern "C" fn open_answer() -> isize {
     step(|state, _| state.lookup()?.open_answer().map(|()| Vec::new()))
 }
 
-/// Returns a byte for each key: 1 if it is listed, otherwise 0.
 #[unsafe(no_mangle)]
-extern "C" fn finish() -> isize {
+extern "C" fn finish_queries() -> isize {
     step(|state, _| {
         state.verdicts = state.lookup.take().ok_or(LookupError::Order)?.finish()?;
-        Ok(state.verdicts.iter().map(|verdict| verdict.is_some().into()).collect())
+        Ok(Vec::new())
+    })
+}
+
+/// For calls that have only two answers: fails if a key has no normal form, and otherwise returns a warning or nothing.
+#[unsafe(no_mangle)]
+extern "C" fn refuse_invalid_keys() -> isize {
+    step(|state, _| {
+        Verdict::into_hits(state.verdicts.clone())?;
+        Ok(Verdict::length_warning(&state.verdicts).unwrap_or_default().into())
+    })
+}
+
+/// Returns the verdict of the key with this index: `listed`, `unlisted` or `invalid`.
+#[unsafe(no_mangle)]
+extern "C" fn verdict(index: u64) -> isize {
+    step(|state, _| {
+        let word = match state.verdict(index).ok_or(LookupError::Order)? {
+            Verdict::Listed(_) => "listed",
+            Verdict::Unlisted => "unlisted",
+            Verdict::Invalid(_) => "invalid",
+        };
+        Ok(word.into())
+    })
+}
+
+/// Returns what is wrong with the invalid key with this index.
+#[unsafe(no_mangle)]
+extern "C" fn problem(index: u64) -> isize {
+    step(|state, _| match state.verdict(index) {
+        Some(Verdict::Invalid(problem)) => Ok(problem.to_string().into()),
+        _ => Err(LookupError::Order),
     })
 }
 

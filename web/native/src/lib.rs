@@ -7,7 +7,9 @@
 
 #![cfg(target_arch = "wasm32")]
 
+mod error;
 mod exports;
 mod host;
+mod list;
 mod lookup;
 mod status;

@@ -1,0 +1,82 @@
+/** `check` in Chromium: a result for each key. */
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test } from "node:test";
+import { FILLER, Testbed } from "./testbed.js";
+
+const NOT_A_HOST = { verdict: "invalid", problem: "not a valid host name, IP address or URL" };
+
+const hash = (algorithm: string, password: string): string => createHash(algorithm).update(password).digest("hex");
+
+const testbed: Testbed = new Testbed(async () => {
+  const rows = ["evil.example,fraud", ...FILLER.map((name) => `${name},spam`)];
+  await testbed.publish("sites", rows, "--column=1,2");
+  const hashes = ["123456", ...FILLER.slice(0, 2_000)].map((password) => hash("sha1", password));
+  await testbed.node.publish("breached", hashes, "--keys=hex");
+});
+const { node, proxy } = testbed;
+
+test("an invalid key gets its own result, and does not hide those of the others", async () => {
+  const series = await testbed.open("sites");
+  const { results, round, verified, possiblyOld, method } = await series.check([
+    "#top",
+    "https://www.Evil.example/a",
+    "news.example",
+    Uint8Array.of(0xff),
+  ]);
+  const listed = { verdict: "listed", matched: "evil.example", value: new TextEncoder().encode("fraud") };
+  assert.deepEqual(results, [NOT_A_HOST, listed, { verdict: "unlisted" }, NOT_A_HOST]);
+  assert.deepEqual([round, verified, possiblyOld, method], ["sites/1", true, false, "queries"]);
+});
+
+test("a badly pasted URL is invalid in every call", async () => {
+  const series = await testbed.open("sites");
+  const keys = ["(https://evil.example/a)", "https://evil.example)", "“evil.example”", "https//evil.example"];
+  assert.deepEqual((await series.check(keys)).results, Array(keys.length).fill(NOT_A_HOST));
+  for (const key of keys) await assert.rejects(series.has(key), { reason: "INVALID_KEY" });
+});
+
+test("a hash of another length is invalid, but released calls keep their answer and warn once", async (context) => {
+  const warnings: string[] = [];
+  testbed.page.on("console", (message) => warnings.push(message.text()));
+  context.after(() => testbed.page.removeAllListeners("console"));
+  const series = await testbed.open("breached", {});
+  const keys = [hash("sha1", "123456"), hash("sha1", "unusual"), "123456", hash("sha256", "123456")];
+  const { results } = await series.check(keys);
+  const invalid = { verdict: "invalid", problem: "not a hash of 40 hexadecimal digits like the list's entries" };
+  assert.deepEqual(results.slice(1), [{ verdict: "unlisted" }, invalid, invalid]);
+  assert.deepEqual([results[0]?.verdict, warnings], ["listed", []]);
+
+  assert.equal(await series.has("123456"), false);
+  assert.deepEqual((await series.getMany(keys)).matched, [keys[0], null, null, null]);
+  assert.equal(warnings.length, 1);
+  assert.match(`${warnings[0]}`, /^breached\/1: a key is not a hash of 40 hexadecimal digits/);
+  assert.doesNotMatch(`${warnings[0]}`, /123456/);
+});
+
+test("listed, unlisted and invalid keys cause the same requests, and `exactly` hides their number", async () => {
+  const series = await testbed.open("sites");
+  await series.check([]);
+  const seen = new Set<string>();
+  for (const keys of [[], ["evil.example"], ["news.example", "#top"], ["#top", "two words"]]) {
+    proxy.reset();
+    assert.equal((await series.check(keys, { exactly: 2 })).results.length, keys.length);
+    seen.add(proxy.calls.map(({ method, body }) => `${method} ${body.length}`).join());
+  }
+  assert.equal(seen.size, 1);
+});
+
+test("in a list that is not hashed, every key is valid", async () => {
+  await node.publish("ordinary", ["#top\t"]);
+  const { results } = await (await testbed.open("ordinary", {})).check(["two words", "#top"]);
+  assert.deepEqual(results, [{ verdict: "unlisted" }, { verdict: "listed", matched: "#top", value: new Uint8Array() }]);
+});
+
+test("a failure or a wrong argument is an error of the whole call, and never a result", async () => {
+  const series = await testbed.open("sites");
+  await assert.rejects(series.check("evil.example" as never), { reason: "INVALID_ARGUMENT" });
+  await assert.rejects(series.check(["evil.example", null as never]), { reason: "INVALID_ARGUMENT" });
+  await assert.rejects(series.check(["evil.example"], { exact: 8 } as object), { reason: "INVALID_ARGUMENT" });
+  await assert.rejects((await testbed.open("typo")).check(["evil.example"]), { reason: "ROUND_NOT_FOUND" });
+});

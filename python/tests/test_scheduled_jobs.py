@@ -1,10 +1,20 @@
 """A scheduled job cannot destroy the good list."""
 
+import asyncio
 from collections.abc import Iterator
 
 import pytest
 
-from silhouette_client import Client, InvalidArgumentError, ListTooShortError, SigningKey, SilhouetteError
+from silhouette_client import (
+    Client,
+    InvalidArgumentError,
+    ListTooShortError,
+    SigningKey,
+    SilhouetteError,
+    SilhouetteWarning,
+    _native,
+    connect_async,
+)
 
 NAMES = [f"s{number}.example" for number in range(100)]
 NOTICE = ["You have exceeded your download limit."]
@@ -37,6 +47,20 @@ def test_a_slow_run_does_not_replace_a_later_one(client: Client) -> None:
         unhashed.publish_keys(NAMES, baseline=before_unhashed)
     assert "later.example" in hashed
     assert "later.example" in unhashed
+
+
+def test_a_given_baseline_is_not_fetched_again(client: Client, endpoint: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    series, awaited = client.series("given"), connect_async(endpoint).series("given-async")
+    baseline = series.baseline()
+    monkeypatch.setattr(_native.Series, "baseline", lambda _: pytest.fail("a baseline was fetched"))
+    assert series.publish_hashed(NAMES, keys="host", baseline=baseline).round.id == "given/1"
+    assert asyncio.run(awaited.publish_hashed(NAMES, keys="host", baseline=baseline)).round.id == "given-async/1"
+
+
+def test_a_long_value_that_multiplies_the_download_gets_a_warning(client: Client) -> None:
+    entries = {f"key-{number}": "x" * (12_000 if number == 7 else 1) for number in range(100)}
+    with pytest.warns(SilhouetteWarning, match="the longest has 12000 bytes"):
+        client.series("padded").publish_hashed(entries, keys="text")
 
 
 def test_a_notice_does_not_replace_a_list(client: Client) -> None:

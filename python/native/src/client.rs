@@ -28,7 +28,7 @@ impl Client {
     #[new]
     #[pyo3(signature = (
         endpoints, *, timeout=None, ca_certificate=None, certificate=None, token_file=None, server_name=None,
-        discover_members=true, trust=None, system_ca=false
+        discover_members=true, trust=None, system_ca=false, cache_bytes=None
     ))]
     #[expect(clippy::too_many_arguments, reason = "Python gives them by name")]
     fn new(
@@ -41,6 +41,7 @@ impl Client {
         discover_members: bool,
         trust: Option<&str>,
         system_ca: bool,
+        cache_bytes: Option<i64>,
     ) -> PyResult<Self> {
         let mut settings = Connection::builder().endpoints(endpoints).discover_members(discover_members);
         if let Some(timeout) = timeout {
@@ -68,13 +69,19 @@ impl Client {
                 _ => return Err(PyValueError::new_err(format!("trust is any-node or majority, not {trust:?}"))),
             });
         }
+        if let Some(bytes) = cache_bytes {
+            let bytes = bytes.try_into().map_err(|_| PyValueError::new_err("cache_bytes must not be negative"))?;
+            settings = settings.cache_bytes(bytes);
+        }
         let client = settings.clone().build().map_err(raise)?;
         Ok(Self { settings, current: Mutex::new(Some((process::id(), client))) })
     }
 
     /// Closes the connections, once running calls have ended.
     fn close(&self) {
-        self.current.lock().take();
+        let closed = self.current.lock().take();
+        // After a fork, dropping the parent's connection could wait for a lock that one of the parent's threads held.
+        mem::forget(closed.filter(|(owner, _)| *owner != process::id()));
     }
 
     fn start_round<'py>(&self, py: Python<'py>, id: String, spec: Spec) -> Started<'py> {
@@ -102,8 +109,21 @@ impl Client {
         warnings.iter().map(|warning| list_flags_in_python(warning)).collect()
     }
 
-    fn series(&self, name: String, public_keys: Option<Vec<String>>) -> PyResult<Series> {
-        let series = self.connection()?.series(name);
+    fn series(
+        &self,
+        name: String,
+        public_keys: Option<Vec<String>>,
+        mode: &str,
+        deadline: Option<f64>,
+        refresh: Option<f64>,
+    ) -> PyResult<Series> {
+        let mut series = self.connection()?.series(name).mode(read_mode(mode)?);
+        if let Some(deadline) = deadline {
+            series = series.deadline(seconds("deadline", deadline)?);
+        }
+        if let Some(interval) = refresh {
+            series = series.refresh(seconds("refresh", interval)?);
+        }
         let Some(keys) = public_keys else { return Ok(Series(series)) };
         let keys = keys.iter().map(|key| parse_public_key(key)).collect::<PyResult<Vec<_>>>()?;
         series.verified_by(keys).map(Series).map_err(raise)
@@ -202,10 +222,17 @@ impl Client {
         if *owner == process {
             return Ok(client.clone());
         }
-        let client = self.settings.clone().build().map_err(raise)?;
         // This process was forked. The parent's connection belongs to threads that do not exist here.
-        mem::forget(current.replace((process, client.clone())));
-        Ok(client)
+        let own = self.settings.clone().build().map_err(raise)?;
+        own.inherit_downloads(client);
+        mem::forget(current.replace((process, own.clone())));
+        Ok(own)
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        self.close();
     }
 }
 

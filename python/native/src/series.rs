@@ -1,7 +1,10 @@
 //! The calls of a series.
 
 use pyo3::prelude::*;
-use silhouette_client::{Edition, Error, PublishHashed, PublishStep, lists::PublicKey};
+use silhouette_client::{
+    Edition, Error, HashedList, PublishHashed, PublishStep,
+    lists::{PublicKey, Verdict},
+};
 
 use crate::{
     calls::{Progress, Started, start},
@@ -131,20 +134,41 @@ impl Series {
         keys: &Bound<'py, PyAny>,
         wanted: Option<ValueType>,
         exactly: Option<u32>,
-        mode: &str,
+        mode: Option<&str>,
     ) -> Started<'py> {
-        let mut lookups = self.0.get_many(encode_keys(keys)?).mode(read_mode(mode)?);
+        let mut lookups = self.with_mode(mode)?.get_many(encode_keys(keys)?);
         if let Some(number) = exactly {
             lookups = lookups.exactly(number);
         }
         start(keys.py(), async move {
             let found = lookups.await?;
-            let recorded = ValueType::of_round(found.answers.value_type());
-            let values =
-                Values { wanted, recorded, default: Some(ValueType::Bytes), found: found.answers.into_values() };
-            let Edition { round_id, possibly_old, verified, hashed, .. } = found.edition;
-            let matched = hashed.is_some().then_some(found.matched);
-            Ok::<_, Error>((round_id, values, possibly_old, matched, verified, hashed.map(DataClass)))
+            let values = values_of(&found.edition, wanted, found.answers.into_values());
+            Ok::<_, Error>((describe(found.edition), values, found.matched))
+        })
+    }
+
+    /// Gives the list, and for each key its value, its entry and its problem, each of which may be `None`.
+    fn check<'py>(
+        &self,
+        keys: &Bound<'py, PyAny>,
+        wanted: Option<ValueType>,
+        exactly: Option<u32>,
+        mode: Option<&str>,
+    ) -> Started<'py> {
+        let mut lookups = self.with_mode(mode)?.check(encode_keys(keys)?);
+        if let Some(number) = exactly {
+            lookups = lookups.exactly(number);
+        }
+        start(keys.py(), async move {
+            let checked = lookups.await?;
+            let split = |verdict| match verdict {
+                Verdict::Listed(hit) => (Some(hit.value), Some(hit.entry), None),
+                Verdict::Unlisted => (None, None, None),
+                Verdict::Invalid(problem) => (None, None, Some(problem.to_string())),
+            };
+            let (values, entries, problems): (_, Vec<_>, Vec<_>) = checked.verdicts.into_iter().map(split).collect();
+            let values = values_of(&checked.edition, wanted, values);
+            Ok::<_, Error>((describe(checked.edition), values, entries, problems))
         })
     }
 
@@ -167,6 +191,26 @@ impl Series {
         let series = self.0.clone();
         start(py, async move { series.delete().await.map(drop) })
     }
+}
+
+impl Series {
+    /// The series with the mode of one call, if the call names one.
+    fn with_mode(&self, mode: Option<&str>) -> PyResult<silhouette_client::Series> {
+        let series = self.0.clone();
+        Ok(match mode {
+            Some(name) => series.mode(read_mode(name)?),
+            None => series,
+        })
+    }
+}
+
+/// The id of a list, whether it is possibly old, whether it is verified, and its manifest.
+fn describe(edition: Edition) -> (String, bool, bool, Option<DataClass<HashedList>>) {
+    (edition.round_id, edition.possibly_old, edition.verified, edition.hashed.map(DataClass))
+}
+
+fn values_of(edition: &Edition, wanted: Option<ValueType>, found: Vec<Option<Vec<u8>>>) -> Values {
+    Values { wanted, recorded: ValueType::of_round(edition.value_type()), default: Some(ValueType::Bytes), found }
 }
 
 /// Shows the steps of a hashed list's publication, such as `uploading part 2 of 4`.

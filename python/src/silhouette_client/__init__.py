@@ -32,8 +32,9 @@ from .errors import (
 )
 from .lists import PublishedList, SigningKey, Tally
 from .node import LocalNode
+from .results import CheckedKeys, Invalid, KeyResult, Listed, SeriesValues, Unlisted
 from .rounds import HashedList, Published, Round, RoundSpec
-from .series import AsyncSeries, Series, SeriesValues
+from .series import AsyncSeries, Series
 
 __version__ = VERSION
 
@@ -41,15 +42,19 @@ __all__ = [
     "AsyncClient",
     "AsyncSeries",
     "Baseline",
+    "CheckedKeys",
     "Client",
     "ConnectionOptions",
     "HashedList",
     "InconsistentError",
+    "Invalid",
     "InvalidArgumentError",
     "InvalidKeyError",
+    "KeyResult",
     "ListExpiredError",
     "ListNotSignedError",
     "ListTooShortError",
+    "Listed",
     "LocalNode",
     "OutcomeUnknownError",
     "PossiblyOldWarning",
@@ -67,6 +72,7 @@ __all__ = [
     "SilhouetteWarning",
     "Tally",
     "TimedOutError",
+    "Unlisted",
     "UnreachableError",
     "connect",
     "connect_async",

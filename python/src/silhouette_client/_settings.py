@@ -47,6 +47,9 @@ class ConnectionOptions(TypedDict, total=False):
     trust: Literal["any-node", "majority"]
     """Whom lookups believe: the node that is asked (the default), or a majority of three or more endpoints."""
 
+    cache_bytes: int
+    """Bound on the memory for hints and downloads; 1 GiB by default. Copies with `refresh` stay even beyond it."""
+
 
 def variable(environment: Mapping[str, str], name: str) -> str:
     """Returns a variable of `silhouettectl`; as there, a blank one counts as not set, and is returned empty."""
@@ -107,4 +110,5 @@ def client(addresses: list[str], options: ConnectionOptions, environment: Mappin
         discover_members=options.get("discover_members", variable(environment, "NO_DISCOVERY").lower() in FALSE),
         trust=options.get("trust", variable(environment, "TRUST") or None),
         system_ca=options.get("system_ca", not names_ca and variable(environment, "SYSTEM_CA").lower() not in FALSE),
+        cache_bytes=options.get("cache_bytes"),
     )

@@ -39,7 +39,7 @@ class AsyncClient(Connection):
     """A worker's access to a cluster; made by `connect_async`.
 
     Its methods are those of `Client`. Cancelling a task ends the call that it awaits, so `asyncio.timeout` limits a
-    wait.
+    wait. A download that a lookup has begun goes on, and serves the next lookup.
     """
 
     async def start_round(self, id: str, spec: RoundSpec) -> Round:
@@ -124,9 +124,17 @@ class AsyncClient(Connection):
         """Describes all rounds, oldest first."""
         return await asyncio.wrap_future(self._native.list_rounds())
 
-    def series(self, name: str, *, public_key: PublicKeys = Omitted.KEY) -> AsyncSeries:
+    def series(
+        self,
+        name: str,
+        *,
+        public_key: PublicKeys = Omitted.KEY,
+        mode: Mode = "auto",
+        deadline: float | None = None,
+        refresh: float | None = None,
+    ) -> AsyncSeries:
         """Returns the series with this name, whose lists must be signed if a public key is given. No node is asked."""
-        return AsyncSeries(self, name, public_keys(public_key))
+        return AsyncSeries(self, name, public_keys(public_key), mode, deadline, refresh)
 
     async def list_series(self) -> list[str]:
         """Returns the names of all series."""

@@ -191,7 +191,15 @@ class Client(Connection):
         """Describes all rounds, oldest first."""
         return result(self._native.list_rounds())
 
-    def series(self, name: str, *, public_key: PublicKeys = Omitted.KEY) -> Series:
+    def series(
+        self,
+        name: str,
+        *,
+        public_key: PublicKeys = Omitted.KEY,
+        mode: Mode = "auto",
+        deadline: float | None = None,
+        refresh: float | None = None,
+    ) -> Series:
         """Returns the series with this name: a list that is replaced while clients read it. No node is asked.
 
         Args:
@@ -199,8 +207,14 @@ class Client(Connection):
             public_key: The publisher's public key, or several while it changes its key. Lookups then accept only a
                 list that was signed for this series and has not expired. `None` or an empty key is an error, so that
                 an unset variable cannot turn verification off.
+            mode: How lookups read: `pir` for private queries, `download` for the whole list, or `auto`, which queries
+                until a download would have taken fewer bytes.
+            deadline: Seconds after which a whole lookup raises `TimedOutError`. Its download goes on, and serves the
+                next lookup.
+            refresh: Keeps a downloaded copy, and looks for a new list after this many seconds, until the client is
+                closed. The first lookup waits for the download; later ones send nothing. Forked processes inherit it.
         """
-        return Series(self, name, public_keys(public_key))
+        return Series(self, name, public_keys(public_key), mode, deadline, refresh)
 
     def list_series(self) -> list[str]:
         """Returns the names of all series."""

@@ -94,4 +94,4 @@ class SilhouetteWarning(UserWarning):
 
 
 class PossiblyOldWarning(SilhouetteWarning):
-    """A verdict comes from a list that may be out of date. `Series.get_many` marks each such result instead."""
+    """A verdict comes from a list that may be out of date. `check` and `get_many` mark each such result instead."""

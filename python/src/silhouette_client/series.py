@@ -8,8 +8,7 @@ import math
 import warnings
 from collections.abc import Iterable, Mapping
 from concurrent.futures import Future
-from dataclasses import dataclass, field, fields
-from datetime import datetime
+from dataclasses import dataclass, field
 from typing import Any, TypeAlias, TypedDict, Unpack
 
 from . import _native, _values
@@ -19,6 +18,7 @@ from ._progress import result, result_shown
 from ._values import Key, KeyKind, Pairs, Value
 from .errors import InvalidArgumentError, PossiblyOldWarning, SilhouetteWarning
 from .lists import Entries, HashedListOptions, PublishedList, Tally, read_entries, signing_key
+from .results import CheckedKeys, SeriesValues, checked_keys, series_values
 from .rounds import Round
 
 
@@ -66,46 +66,6 @@ class ListOptions(TypedDict, total=False):
     """From `Series.baseline`."""
 
 
-@dataclass(frozen=True, slots=True)
-class SeriesValues:
-    """The result of lookups in a series. All values come from one list."""
-
-    round_id: str
-    """The list that was read, such as `blocklist/7`."""
-
-    values: list[Any]
-    """A value for each key; `None` if the key is not in the list."""
-
-    possibly_old: bool = False
-    """Whether no server could confirm that this is the current list."""
-
-    matched: list[str | bytes | None] | None = None
-    """In a hashed list, the entry that each key has matched, such as a parent domain; `bytes` unless it is UTF-8."""
-
-    verified: bool = False
-    """Whether the list is signed with one of the public keys that were given to `Client.series`."""
-
-    signed_at: datetime | None = field(default=None, repr=False)
-    """When the list was signed, if it was. Unless it is verified, anyone may have signed it."""
-
-    def __repr__(self) -> str:
-        shown = [each.name for each in fields(self) if each.repr and getattr(self, each.name) is not each.default]
-        return f"SeriesValues({', '.join(f'{name}={getattr(self, name)!r}' for name in shown)})"
-
-
-def _series_values(found: "_native._SeriesValues") -> SeriesValues:
-    round_id, (values, _), possibly_old, entries, verified, hashed = found
-    matched = None if entries is None else [None if entry is None else _as_text(entry) for entry in entries]
-    return SeriesValues(round_id, values, possibly_old, matched, verified, hashed.signed_at if hashed else None)
-
-
-def _as_text(entry: bytes) -> str | bytes:
-    try:
-        return entry.decode()
-    except UnicodeDecodeError:
-        return entry
-
-
 def _published_list(published: "_native._PublishedList") -> PublishedList:
     round, entries, tallies, summary = published
     read, skipped, covered = itertools.starmap(Tally, tallies)
@@ -119,15 +79,33 @@ class _SeriesCalls:
     client: Connection
     name: str
     public_keys: tuple[str, ...] | None = field(default=None, repr=False)
+    mode: Mode = field(default="auto", repr=False)
+    deadline: float | None = field(default=None, repr=False)
+    refresh: float | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
-        # An invalid key is reported where it is given, not by the first lookup.
-        if self.public_keys is not None:
-            self.client._native.series(self.name, self.public_keys)
+        # An invalid option is reported where it is given, not by the first lookup.
+        if (self.public_keys, self.mode, self.deadline, self.refresh) != (None, "auto", None, None):
+            _ = self._series
 
     @property
     def _series(self) -> _native.Series:
-        return self.client._native.series(self.name, self.public_keys)
+        return self.client._native.series(self.name, self.public_keys, self.mode, self.deadline, self.refresh)
+
+    def _get_many(
+        self, keys: Iterable[Key], value_type: type[Value] | None, exactly: int | None = None, mode: Mode | None = None
+    ) -> "Future[_native._SeriesValues]":
+        return self._series.get_many(keys, _values.value_type(value_type), exactly, mode)
+
+    def _check(
+        self, keys: Iterable[Key], value_type: type[Value] | None, exactly: int | None, mode: Mode | None
+    ) -> "Future[_native._CheckedKeys]":
+        if isinstance(keys, str | bytes | bytearray | memoryview):
+            raise TypeError("keys are a list; for one key, write check([key])")
+        _values.refuse_table(keys)
+        # JSON and e-mails can give a text with a lone surrogate, which must not fail the other keys.
+        encoded = (key.encode(errors="surrogatepass") if isinstance(key, str) else key for key in keys)
+        return self._series.check(encoded, _values.value_type(value_type), exactly, mode)
 
     def _publish(
         self, pairs: Pairs, value_type: type[Value] | None, options: ListOptions, progress: Progress
@@ -148,8 +126,9 @@ class _SeriesCalls:
         complete = {"retention": math.inf, **unset, **options}
         return self._series.publish_hashed(entries, key, complete, progress)
 
-    def _only_value(self, found: SeriesValues) -> Any:
+    def _only_value(self, looked_up: "_native._SeriesValues") -> Any:
         """Returns the value of a single key, and warns once of each list that is possibly old."""
+        found = series_values(looked_up)
         if found.possibly_old and found.round_id not in self.client._lists_warned_of:
             message = f"{found.round_id} may be out of date: no server could confirm that it is the current list"
             warnings.warn(message, PossiblyOldWarning, stacklevel=3)
@@ -263,9 +242,10 @@ class Series(_SeriesCalls):
         """
         _refuse_unknown(options, HashedListOptions)
         key, reading, progress = signing_key(options), Progress(), Progress()
-        baseline = self._series.baseline()
+        baseline = None if options.get("baseline") else self._series.baseline()
         read = result_shown(read_entries(entries, keys, options, reading), reading, "reading")
-        options.setdefault("baseline", result(baseline))
+        if baseline is not None:
+            options["baseline"] = result(baseline)
         call = self._publish_hashed(read, key, options, progress)
         return _published_list(self.client._with_warnings(result_shown(call, progress, "publishing")))
 
@@ -276,10 +256,10 @@ class Series(_SeriesCalls):
 
         If no server can confirm that the list is current, this gives a `PossiblyOldWarning`, once for each list.
         """
-        return self._only_value(self.get_many([key], value_type))
+        return self._only_value(self.client._with_warnings(result(self._get_many([key], value_type))))
 
     def __contains__(self, key: Key) -> bool:
-        return self._only_value(self.get_many([key], bytes)) is not None
+        return self._only_value(self.client._with_warnings(result(self._get_many([key], bytes)))) is not None
 
     def get_many(
         self,
@@ -287,11 +267,12 @@ class Series(_SeriesCalls):
         value_type: type[Value] | None = None,
         *,
         exactly: int | None = None,
-        mode: Mode = "auto",
+        mode: Mode | None = None,
     ) -> SeriesValues:
         """Looks up keys in the newest list, as `Client.get_many` does in a round.
 
-        Nodes see how many keys there are, unless `exactly` hides that.
+        Nodes see how many keys there are, unless `exactly` hides that. A `mode` replaces that of the series. One
+        invalid key fails the whole call, so use `check` for keys that others have written.
 
         >>> from silhouette_client import connect
         >>> with connect() as client:
@@ -299,8 +280,32 @@ class Series(_SeriesCalls):
         ...     client.series("prices").get_many(["cake", "soup"])
         SeriesValues(round_id='prices/1', values=[4.0, None])
         """
-        call = self._series.get_many(keys, _values.value_type(value_type), exactly, mode)
-        return _series_values(self.client._with_warnings(result(call)))
+        return series_values(self.client._with_warnings(result(self._get_many(keys, value_type, exactly, mode))))
+
+    def check(
+        self,
+        keys: Iterable[Key],
+        value_type: type[Value] | None = None,
+        *,
+        exactly: int | None = None,
+        mode: Mode | None = None,
+    ) -> CheckedKeys:
+        """Gives each key its own result: `Listed`, `Unlisted` or `Invalid`. The arguments are those of `get_many`.
+
+        A key is invalid if it is not of the hashed list's kind, such as a URL in quotes or a hash of another length.
+        Servers cannot tell. Results are neither true nor false, so that an invalid key cannot pass for an unlisted one.
+
+        >>> from silhouette_client import connect
+        >>> with connect() as client:
+        ...     published = client.series("links").publish_hashed({"phishing.example": "fraud"}, keys="domain")
+        ...     checked = client.series("links").check(["https://www.phishing.example/", "news.example", "#top"])
+        >>> for each in checked.results:
+        ...     print(each.verdict, each)
+        listed Listed(match='phishing.example', value='fraud')
+        unlisted Unlisted()
+        invalid Invalid(problem='not a valid host name, IP address or URL')
+        """
+        return checked_keys(self.client._with_warnings(result(self._check(keys, value_type, exactly, mode))))
 
     def baseline(self) -> Baseline:
         """Notes which list is in service. Call this before a download, and publish with `baseline=` and the result.
@@ -341,19 +346,23 @@ class AsyncSeries(_SeriesCalls):
     ) -> PublishedList:
         """Publishes the next list as a hashed one, from a file, keys or pairs."""
         _refuse_unknown(options, HashedListOptions)
-        key, baseline = signing_key(options), self._series.baseline()
+        key = signing_key(options)
+        baseline = None if options.get("baseline") else self._series.baseline()
         read = await asyncio.wrap_future(read_entries(entries, keys, options, Progress()))
-        options.setdefault("baseline", await asyncio.wrap_future(baseline))
+        if baseline is not None:
+            options["baseline"] = await asyncio.wrap_future(baseline)
         call = self._publish_hashed(read, key, options, Progress())
         return _published_list(self.client._with_warnings(await asyncio.wrap_future(call)))
 
     async def get(self, key: Key, value_type: type[Value] | None = None) -> Any:
         """Looks up one key in the newest list; `None` if it is not in there. To test for a key, use `contains`."""
-        return self._only_value(await self.get_many([key], value_type))
+        call = self._get_many([key], value_type)
+        return self._only_value(self.client._with_warnings(await asyncio.wrap_future(call)))
 
     async def contains(self, key: Key) -> bool:
         """Returns whether the key is in the newest list."""
-        return self._only_value(await self.get_many([key], bytes)) is not None
+        call = self._get_many([key], bytes)
+        return self._only_value(self.client._with_warnings(await asyncio.wrap_future(call))) is not None
 
     async def get_many(
         self,
@@ -361,11 +370,23 @@ class AsyncSeries(_SeriesCalls):
         value_type: type[Value] | None = None,
         *,
         exactly: int | None = None,
-        mode: Mode = "auto",
+        mode: Mode | None = None,
     ) -> SeriesValues:
         """Looks up keys in the newest list."""
-        call = self._series.get_many(keys, _values.value_type(value_type), exactly, mode)
-        return _series_values(self.client._with_warnings(await asyncio.wrap_future(call)))
+        call = self._get_many(keys, value_type, exactly, mode)
+        return series_values(self.client._with_warnings(await asyncio.wrap_future(call)))
+
+    async def check(
+        self,
+        keys: Iterable[Key],
+        value_type: type[Value] | None = None,
+        *,
+        exactly: int | None = None,
+        mode: Mode | None = None,
+    ) -> CheckedKeys:
+        """Gives each key its own result: `Listed`, `Unlisted` or `Invalid`."""
+        call = self._check(keys, value_type, exactly, mode)
+        return checked_keys(self.client._with_warnings(await asyncio.wrap_future(call)))
 
     async def baseline(self) -> Baseline:
         """Notes which list is in service, before a download."""

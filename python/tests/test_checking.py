@@ -1,0 +1,112 @@
+"""`check` gives each key its own result, and an invalid key cannot pass for an unlisted one."""
+
+import asyncio
+import hashlib
+import json
+import pickle
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+import pytest
+
+from silhouette_client import (
+    CheckedKeys,
+    Client,
+    Invalid,
+    Listed,
+    SigningKey,
+    SilhouetteWarning,
+    Unlisted,
+    connect,
+    connect_async,
+)
+
+KNOWN_ANSWERS = Path(__file__).parents[2] / "lists/tests/known-answers.json"
+KEYS = ["#top", "https://www.phishing.example/login", "news.example", "(https://phishing.example/login)"]
+NOT_A_HOST = Invalid("not a valid host name, IP address or URL")
+RESULTS = (NOT_A_HOST, Listed("phishing.example", 7), Unlisted(), NOT_A_HOST)
+
+
+@pytest.fixture(scope="module")
+def public_key(endpoint: str) -> str:
+    """The key of the series `checked`."""
+    key = SigningKey.generate()
+    with connect(endpoint) as client:
+        client.series("checked").publish_hashed({"phishing.example": 7}, keys="domain", sign_with=key)
+    return key.public_key
+
+
+def sha1(password: str) -> str:
+    return hashlib.sha1(password.encode()).hexdigest()
+
+
+def test_each_key_gets_its_own_result(client: Client, public_key: str) -> None:
+    checked = client.series("checked", public_key=public_key).check(iter(KEYS), exactly=10)
+    assert checked.results == RESULTS
+    assert [result.verdict for result in checked.results] == ["invalid", "listed", "unlisted", "invalid"]
+    assert (checked.round_id, checked.possibly_old, checked.verified) == ("checked/1", False, True)
+    assert checked.signed_at is not None
+    assert pickle.loads(pickle.dumps(checked)) == checked
+    assert not client.series("checked").check([]).verified
+
+
+def test_a_check_can_be_awaited(endpoint: str, public_key: str) -> None:
+    async def check() -> CheckedKeys:
+        async with connect_async(endpoint) as client:
+            return await client.series("checked", public_key=public_key).check(KEYS)
+
+    assert asyncio.run(check()).results == RESULTS
+
+
+@pytest.mark.usefixtures("public_key")
+def test_code_that_expects_two_answers_fails(client: Client) -> None:
+    checked = client.series("checked").check(KEYS)
+    mistakes: list[tuple[Callable[[Any], object], Any]] = [(bool, checked), (any, checked), (all, checked.results)]
+    for test, subject in [*mistakes, *((bool, result) for result in checked.results)]:
+        with pytest.raises(TypeError):
+            test(subject)
+    assert not any(hasattr(checked.results[0], name) for name in ("match", "value"))
+
+
+@pytest.mark.usefixtures("public_key")
+@pytest.mark.parametrize("keys", ["a.example", b"a.example", bytearray(b"a.example"), pd.DataFrame({"a.example": []})])
+def test_one_key_or_a_table_is_not_taken_for_a_list_of_keys(client: Client, keys: Any) -> None:
+    with pytest.raises(TypeError, match="keys are"):
+        client.series("checked").check(keys)
+
+
+@pytest.mark.usefixtures("public_key")
+def test_a_text_that_is_not_unicode_is_invalid_and_hides_nothing(client: Client) -> None:
+    keys = json.loads(r'["\ud800.example", "phishing.example"]')
+    assert client.series("checked").check(keys).results == RESULTS[:2]
+
+
+def test_a_list_that_is_not_hashed_is_checked_byte_for_byte(client: Client) -> None:
+    series = client.series("checked-pairs")
+    series.publish({"tea": 2, b"\xff": 0})
+    results = series.check(["tea", "Tea", b"\xff"], float).results
+    assert results == (Listed("tea", 2.0), Unlisted(), Listed(b"\xff", 0.0))
+
+
+@pytest.mark.parametrize("kind", ["text", "hex", "host", "domain"])
+def test_known_keys_get_their_known_verdicts_in_one_check(client: Client, kind: Any) -> None:
+    cases = [case for case in json.loads(KNOWN_ANSWERS.read_text())["keys"] if case["kind"] == kind]
+    series = client.series(f"checked-{kind}")
+    series.publish_hashed([case["normal"] for case in cases if case["normal"] is not None], keys=kind)
+    results = series.check(case["typed"] for case in cases).results
+    assert [None if isinstance(each, Invalid) else each for each in results] == [
+        case["normal"] and Listed(case["normal"], "") for case in cases
+    ]
+
+
+def test_a_hash_of_another_length_is_invalid_and_other_calls_warn_once(client: Client) -> None:
+    series = client.series("checked-hashes")
+    series.publish_hashed((sha1(str(number)) for number in range(122_000, 124_000)), keys="hex")
+    listed, invalid = series.check([sha1("123456"), "123456"]).results
+    assert listed == Listed(sha1("123456"), "")
+    assert invalid == Invalid("not a hash of 40 hexadecimal digits like the list's entries")
+    with pytest.warns(SilhouetteWarning, match="40 hexadecimal digits") as given:
+        assert ("123456" in series, series.get("abcd"), series.get_many(["00"]).values) == (False, None, [None])
+    assert [warning.filename for warning in given] == [__file__]

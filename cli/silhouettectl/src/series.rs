@@ -36,7 +36,7 @@ pub(crate) enum SeriesCommand {
     /// Replace the list of a series, or publish its first
     Publish(Box<publish::Publish>),
     /// Look up keys in the newest list without revealing them
-    Get(get::Get),
+    Get(Box<get::Get>),
     /// List the series, or the rounds of one
     #[command(visible_alias = "ls")]
     List(list::List),

@@ -15,7 +15,7 @@ endif
 		--url="$$URL" --series="$$SERIES" $${PUBLIC_KEY+--public-key="$$PUBLIC_KEY"}
 
 web: setup web-tools ## Build the TypeScript package and its WebAssembly, into web/build
-	tools/cargo-for.sh $(WASM_TARGET) build --profile web --config web/native/size.toml --package silhouette-web
+	tools/cargo-for.sh $(WASM_TARGET) build --profile web --package silhouette-web
 	rm -rf web/build
 	cd web && npx tsc
 	printf 'export const WASM = "%s";\n' "$$(gzip -9n <"$(WASM)" | base64 | tr -d '\n')" >web/build/src/wasm.js

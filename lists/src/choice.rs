@@ -55,7 +55,7 @@ pub struct ChosenList {
     /// Whether one of the reader's public keys has signed it.
     pub verified: bool,
     /// Whether its server confirms it. After a rollback, a list can be both confirmed and marked.
-    confirmed: bool,
+    pub confirmed: bool,
 }
 
 impl ChosenList {

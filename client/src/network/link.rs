@@ -44,6 +44,8 @@ pub(crate) struct Link {
     received: Arc<Mutex<Received>>,
     /// For each unanswered call with queries, the time by which the node should have received it.
     uploads: Mutex<Vec<Instant>>,
+    /// When the latest call began that has been answered.
+    answered: Mutex<Option<Instant>>,
     /// Whether a task is finding out if the node is silent.
     pub(super) is_examined: AtomicBool,
     /// Becomes true if it is. The link is not used again.
@@ -81,6 +83,7 @@ impl Link {
             connection: OnceCell::new(),
             received: Arc::new(Mutex::new(Received { bytes: 0, at: Instant::now() })),
             uploads: Mutex::default(),
+            answered: Mutex::default(),
             is_examined: AtomicBool::new(false),
             is_silent: watch::Sender::new(false),
         })
@@ -164,6 +167,17 @@ impl Link {
             }
             since = last;
         }
+    }
+
+    /// Records the answer to a call that began at this time.
+    pub(super) fn note_answer(&self, begun: Instant) {
+        let mut answered = self.answered.lock();
+        *answered = (*answered).max(Some(begun));
+    }
+
+    /// Whether a call that began after this time has been answered.
+    pub(super) fn has_answered_since(&self, time: Instant) -> bool {
+        *self.answered.lock() > Some(time)
     }
 
     /// Records a call that may take this long to reach the node, until the result is dropped.

@@ -116,6 +116,7 @@ impl RetryingCall {
         match outcome {
             Ok(answer) => {
                 self.network.directory().answered(&link.address);
+                link.note_answer(begun);
                 self.network.pace.note_answer();
                 self.network.pace.note_time(self.call.bytes, begun.elapsed());
                 Ok(Some(answer))
@@ -125,21 +126,22 @@ impl RetryingCall {
     }
 
     /// Waits for an answer, or for the next message of a stream, as long as an attempt may take. A lookup that could ask any node
-    /// waits on while data arrives, since the next node would be behind the same slow link.
+    /// waits on while data arrives, since the next node would be behind the same slow link. If a later call has overtaken it,
+    /// the link is not the cause.
     pub(crate) async fn wait<T>(
         &self,
         link: &Arc<Link>,
         answer: impl Future<Output = Result<T, Status>> + Send,
     ) -> Result<T, Failure> {
         let (mut answer, may_wait_on) = (pin!(answer), self.call.route.is_some() && self.only.is_none());
+        let begun = Instant::now();
+        let is_link_slow = |before| link.bytes_received() - before >= FLOWING_BYTES && !link.has_answered_since(begun);
         let in_time = async {
             loop {
                 let (time_limit, before) = (self.attempt_timeout(), link.bytes_received());
                 match timeout(time_limit, &mut answer).await {
                     Ok(answer) => return answer.map_err(|status| Failure::from_status(&status)),
-                    Err(_)
-                        if may_wait_on && link.bytes_received() - before >= FLOWING_BYTES && !self.left().is_zero() => {
-                    }
+                    Err(_) if may_wait_on && is_link_slow(before) && !self.left().is_zero() => {}
                     Err(_) => return Err(Failure::silent(time_limit)),
                 }
             }

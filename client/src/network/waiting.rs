@@ -18,7 +18,7 @@ use std::{
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tokio::{
     select,
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep, sleep_until, timeout, timeout_at},
 };
 use tonic::{Response, Status};
 
@@ -30,6 +30,8 @@ use crate::{Error, request::Connection};
 const PATIENCE: Duration = Duration::from_millis(200);
 /// How many other servers, or new connections, are tried to show that the fault is not this client's link.
 const WITNESSES: usize = 3;
+/// A new connection receives its first bytes only after this many round trips: for the name, TCP and TLS.
+const OPENING_ROUND_TRIPS: u32 = 4;
 /// The longest time in which a server that has failed must answer a health check to get calls again.
 const READMISSION_TIME: Duration = Duration::from_secs(1);
 
@@ -96,16 +98,16 @@ impl Network {
     /// Sends a health check on a link, and gives the link up if another answers first.
     async fn examine(self: Arc<Self>, link: Arc<Link>) {
         let other_that_answers = async {
-            // The health check queues behind the calls that were sent before it.
-            sleep_until(link.uploads_end()).await;
-            loop {
-                link.quiet_for(PATIENCE).await;
-                let before = link.bytes_received();
-                let witness = self.find_witness(&link).await;
-                if link.bytes_received() == before {
-                    return witness;
-                }
+            // The health check queues behind the calls that were sent before it, so those must wait. New ones need not.
+            let uploads_end = link.uploads_end();
+            if uploads_end > Instant::now()
+                && self.directory.addresses().len() > 1
+                && timeout_at(uploads_end, self.witness_of_silence(&link)).await.is_ok()
+            {
+                self.directory.refused(&link.address, Instant::now());
             }
+            sleep_until(uploads_end).await;
+            self.witness_of_silence(&link).await
         };
         select! {
             biased;
@@ -121,6 +123,21 @@ impl Network {
             }
         }
         link.is_examined.store(false, Ordering::Relaxed);
+    }
+
+    /// Waits until another link has answered while nothing arrived on this one, and returns that other link.
+    async fn witness_of_silence(&self, link: &Link) -> Arc<Link> {
+        loop {
+            link.quiet_for(PATIENCE).await;
+            let (asked, before) = (Instant::now(), link.bytes_received());
+            let witness = self.find_witness(link).await;
+            if before == 0 {
+                sleep(OPENING_ROUND_TRIPS * asked.elapsed()).await;
+            }
+            if link.bytes_received() == before {
+                return witness;
+            }
+        }
     }
 
     /// Returns another link that answers a health check, if one ever does. Without other servers it tries new connections to

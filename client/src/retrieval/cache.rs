@@ -31,7 +31,7 @@ pub(crate) struct RoundCache {
     started: Mutex<VecDeque<(RoundUid, u32)>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 struct Contents {
     /// The one that was read last comes first.
     entries: VecDeque<Entry>,
@@ -39,7 +39,7 @@ struct Contents {
     readers: HashMap<String, HashMap<Vec<PublicKey>, Reader>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Entry {
     round: Arc<CachedRound>,
     is_list: bool,
@@ -244,24 +244,17 @@ impl RoundCache {
     /// Takes over the downloaded lists from the cache of the process that this one was forked from. A thread of that process
     /// may have held its lock, which would then never be released.
     pub(crate) fn inherit(&self, parent: &Self) {
-        let Some(parent) = parent.contents.try_lock() else { return };
-        let mut contents = self.contents.lock();
-        contents.readers.clone_from(&parent.readers);
-        for reader in contents.readers.values_mut().flat_map(HashMap::values_mut) {
-            reader.round = Weak::new();
+        let Some(Contents { mut entries, mut readers }) = parent.contents.try_lock().as_deref().cloned() else {
+            return;
+        };
+        entries.retain(|entry| entry.is_list && entry.round.is_downloaded());
+        let detached: Vec<_> = entries.iter().map(|entry| entry.round.for_forked_process()).collect();
+        for reader in readers.values_mut().flat_map(HashMap::values_mut) {
+            let index = entries.iter().position(|entry| Arc::as_ptr(&entry.round) == reader.round.as_ptr());
+            reader.round = index.map_or_else(Weak::new, |index| Arc::downgrade(&detached[index]));
         }
-        for entry in parent.entries.iter().filter(|entry| entry.is_list && entry.round.is_downloaded()) {
-            let round = entry.round.for_forked_process();
-            for (series, readers) in &parent.readers {
-                for (keys, _) in readers.iter().filter(|(_, reader)| reader.round.as_ptr() == Arc::as_ptr(&entry.round))
-                {
-                    if let Some(reader) = contents.reader(series, keys) {
-                        reader.round = Arc::downgrade(&round);
-                    }
-                }
-            }
-            contents.entries.push_back(Entry { round, is_list: true });
-        }
+        let entries = detached.into_iter().map(|round| Entry { round, is_list: true }).collect();
+        *self.contents.lock() = Contents { entries, readers };
     }
 }
 

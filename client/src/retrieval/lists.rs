@@ -90,7 +90,7 @@ async fn ask_all(
         }
     }
     // A mirror may not serve a series at all. But if it lacks a list that no other server confirms, that list was rolled back.
-    if let Some(refusal) = withdrawn {
+    if let Some(refusal) = withdrawn.filter(|_| doubtful.iter().all(|response| response.possibly_old)) {
         return Err(Error::Refused(refusal));
     }
     doubtful.into_iter().reduce(|one, other| choice.better_response(one, other)).ok_or_else(unconfirmed)
@@ -112,8 +112,8 @@ async fn ask_majority(
         Ok(GetShapeResponse { possibly_old: is_marked.into_inner(), ..list })
     };
     // While a list is replaced, there may be no majority for either round.
-    let last_try = Instant::now() + network.settings().timeout / 2;
-    while Instant::now() < last_try {
+    let begun = Instant::now();
+    while begun.elapsed() < network.settings().timeout / 2 {
         // Without the time limit, a vote of one against one would wait for a third node that is down.
         match timeout(network.settings().attempt_timeout, vote()).await {
             Ok(Err(Error::Inconsistent { .. })) | Err(_) => sleep(DISAGREEMENT_PAUSE).await,

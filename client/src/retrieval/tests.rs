@@ -116,6 +116,25 @@ async fn a_second_attempt_passes_by_a_node_that_answers_only_health_checks() {
     assert_eq!(nodes[0].received().queries, 1);
 }
 
+#[tokio::test]
+async fn a_call_that_later_ones_overtake_is_retried_although_data_keeps_arriving() {
+    let node = Node::start(HeldRound::new(1)).await;
+    node.answer_queries(false);
+    let client =
+        client_of([&node]).attempt_timeout(Duration::from_secs(1)).timeout(2 * TIME_LIMIT).build().expect("a client");
+    let _lookup = tokio::spawn(client.get_many(uid(1), ["vertex-5"]).exactly(1).into_future());
+    let keep_describing = async {
+        loop {
+            client.shape("r1").await.expect("a description");
+        }
+    };
+    // The first attempt, the one from the budget, and a retry.
+    tokio::select! {
+        retried = timeout(TIME_LIMIT, node.has_received(3)) => retried.expect("the call does not wait for its whole timeout"),
+        () = keep_describing => {}
+    }
+}
+
 /// A client that has found its link to be fast.
 fn on_fast_link(client: ClientBuilder) -> Client {
     let client = client.build().expect("a client");

@@ -9,6 +9,7 @@ use silhouette_lists::{Manifest, PublicKey};
 use tokio::{
     select,
     sync::watch,
+    task::yield_now,
     time::{Instant, sleep, timeout},
 };
 use tokio_util::task::AbortOnDropHandle;
@@ -17,6 +18,7 @@ use super::{Series, now_ms};
 use crate::{
     Error, Mode, Reason,
     network::{Backoff, Route},
+    refusal::TryAgain,
     request::{random_fraction, with_request_id},
     retrieval::{CachedList, Source, choose_list},
     settings::Settings,
@@ -53,7 +55,7 @@ struct Refresher {
 struct Status {
     /// The last list that was downloaded whole, and when a server named it, in milliseconds since 1970. This clock also runs while
     /// the computer sleeps.
-    copy: Option<(CachedList, u64)>,
+    copy: Option<(CachedList, Option<u64>)>,
     /// Why the last refresh has failed.
     failure: Option<Error>,
 }
@@ -131,25 +133,23 @@ impl Series {
 
     /// The copy that a refresher keeps. Only the first lookup waits, and the first after this client has changed the series.
     async fn refreshed_copy(&self, interval: Duration) -> Result<FoundList, Error> {
-        let mut statuses = self.refresher(interval);
-        let first = statuses.wait_for(|status| status.copy.is_some() || status.failure.is_some()).await.map(drop);
-        let Status { copy, failure } = statuses.borrow().clone();
-        match (copy, failure) {
-            // Only a signature bounds how old a list can be.
-            (copy, Some(error))
-                if !is_outage(&error) || copy.as_ref().is_none_or(|(list, _)| !list.chosen.verified) =>
-            {
-                Err(error)
+        let Status { copy, failure } = loop {
+            let mut statuses = self.refresher(interval);
+            if let Ok(status) = statuses.wait_for(|status| status.copy.is_some() || status.failure.is_some()).await {
+                break status.clone();
             }
-            (Some((list, named_ms)), _) if first.is_ok() => {
-                check_expiry(&list)?;
-                let is_overdue =
-                    Duration::from_millis(now_ms().abs_diff(named_ms)) > interval.saturating_add(REFRESH_GRACE);
-                Ok(FoundList { possibly_old: list.chosen.possibly_old || is_overdue, list })
-            }
-            // It was replaced before its first result.
-            _ => Box::pin(self.refreshed_copy(interval)).await,
-        }
+            // It has ended before its first result, since this client has changed the series or is shutting down.
+            yield_now().await;
+        };
+        // Only a signature bounds how old a list can be.
+        let copy = copy.filter(|(list, _)| failure.is_none() || list.chosen.verified);
+        let Some((list, named_ms)) = copy else {
+            return Err(failure.expect("a status has a copy or a failure"));
+        };
+        check_expiry(&list)?;
+        let age = named_ms.map(|named_ms| Duration::from_millis(now_ms().abs_diff(named_ms)));
+        let is_overdue = age.is_none_or(|age| age > interval.saturating_add(REFRESH_GRACE));
+        Ok(FoundList { possibly_old: list.chosen.possibly_old || is_overdue, list })
     }
 
     /// Returns the status of the task that refreshes this series, which starts if it does not run.
@@ -170,7 +170,7 @@ impl Series {
     async fn keep_refreshing(self, interval: Duration, status: watch::Sender<Status>) {
         // A forked process, for example, begins with a copy. It answers if the first refresh takes long.
         let earlier = self.client.cache.verified_copy(&self.name, &self.public_keys);
-        let mut earlier = earlier.map(|list| (list, 0));
+        let mut earlier = earlier.map(|list| (list, None));
         let mut failures = 0;
         loop {
             let (begun, named_ms) = (Instant::now(), now_ms());
@@ -182,9 +182,9 @@ impl Series {
                     download.await
                 }
             };
-            let is_confirmed = outcome.as_ref().is_ok_and(|list| !list.chosen.possibly_old);
+            let is_confirmed = outcome.as_ref().is_ok_and(|list| list.chosen.confirmed);
             status.send_modify(|status| match outcome {
-                Ok(list) => *status = Status { copy: Some((list, named_ms)), failure: None },
+                Ok(list) => *status = Status { copy: Some((list, Some(named_ms))), failure: None },
                 Err(error) => {
                     tracing::debug!(series = self.name, %error, "the copy could not be refreshed");
                     // After a refusal, an outage must not bring the copy back.
@@ -242,13 +242,47 @@ impl<'a> Restarts<'a> {
     }
 }
 
-/// Whether an error means that no server has answered for good, rather than that one has refused.
+/// Whether an error means that no server can answer at present, rather than that one has refused the series.
 fn is_outage(error: &Error) -> bool {
-    error.is_retryable() || error.known_reason() == Some(Reason::Foreign)
+    match error {
+        // A server in this state knows nothing of the series. A mirror that lacks it has asked the cluster.
+        Error::Refused(refusal) if refusal.try_again() == TryAgain::Elsewhere => !refusal.is(Reason::RoundNotFound),
+        _ => error.is_retryable() || matches!(error.known_reason(), Some(Reason::Foreign | Reason::NotSecured)),
+    }
 }
 
 /// Fails if the signature of a verified list has expired since the list was chosen.
 fn check_expiry(CachedList { chosen, .. }: &CachedList) -> Result<(), Error> {
     let signature = chosen.manifest.as_ref().and_then(Manifest::signature).filter(|_| chosen.verified);
     signature.map_or(Ok(()), |signature| signature.check_times(&chosen.round_id, now_ms()).map_err(Error::of_list))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashMap;
+
+    use tonic_types::{ErrorDetails, StatusExt as _};
+
+    use super::*;
+    use crate::Refusal;
+
+    fn refused(reason: Reason, metadata: &[(&str, &str)]) -> Error {
+        let metadata: HashMap<_, _> =
+            metadata.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        let details = ErrorDetails::with_error_info(reason.as_str(), silhouette_proto::ERROR_DOMAIN, metadata);
+        Error::Refused(
+            Refusal::from_status(&tonic::Status::with_error_details(reason.code(), "", details)).expect("ours"),
+        )
+    }
+
+    #[test]
+    fn a_server_that_cannot_serve_anything_does_not_withdraw_a_copy() {
+        for reason in [Reason::Uninitialised, Reason::Fenced, Reason::Removed, Reason::NoLeader] {
+            assert!(is_outage(&refused(reason, &[])), "{reason:?}");
+        }
+        for reason in [Reason::RoundNotFound, Reason::Unauthenticated, Reason::Forbidden] {
+            assert!(!is_outage(&refused(reason, &[])), "{reason:?}");
+        }
+        assert!(!is_outage(&refused(Reason::RoundNotFound, &[("mirror", "true")])));
+    }
 }

@@ -26,7 +26,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use catalogue::{Catalogue, Lane, Listed, RoundCopy};
@@ -37,7 +37,7 @@ use silhouette_proto::v1::{GetCatalogueRequest, mirroring_client::MirroringClien
 use silhouette_tls::{Rights, Role};
 use tokio::{
     join,
-    sync::watch,
+    sync::{Notify, watch},
     time::{sleep, timeout},
 };
 use upstream::{Upstream, UpstreamError};
@@ -54,6 +54,9 @@ use crate::{
 /// For how many of `mirror.interval` a call waits for a confirmation. It needs one, and the time of a call to a node.
 const CONFIRMATION_INTERVALS: u32 = 3;
 
+/// The shortest pause between confirmations while calls wait for one. It bounds what the public can make a mirror ask.
+const SHORTEST_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Maximum size of a catalogue, in bytes: all the revocations that a cluster may have, with the longest names.
 const MAX_CATALOGUE_BYTES: usize = 64 << 20;
 
@@ -63,6 +66,8 @@ pub(crate) struct Mirror {
     /// The rounds that it is configured to serve.
     chosen: Rights,
     catalogue: watch::Sender<Catalogue>,
+    /// Signals that a call waits for the next confirmation.
+    is_awaited: Notify,
     started: Instant,
     failed_copies: AtomicU64,
 }
@@ -74,6 +79,7 @@ impl Mirror {
             chosen: Rights { rounds: Some(section.patterns()), ..Rights::of(Role::Mirror) },
             catalogue: watch::Sender::new(Catalogue::new(section.contact_timeouts(), settings.memory_budget_bytes)),
             settings,
+            is_awaited: Notify::new(),
             started: Instant::now(),
             failed_copies: AtomicU64::new(0),
         }
@@ -115,7 +121,9 @@ impl Mirror {
                 dropped = catalogue.drop_unconfirmed(Instant::now());
             });
             log_dropped(dropped, "no node has confirmed it within mirror.contact_timeout");
-            sleep(self.section().interval).await;
+            // After a rollback, a reader waits for one mirror after another to say that its list is gone.
+            let awaited = async { join!(sleep(SHORTEST_INTERVAL), self.is_awaited.notified()) };
+            timeout(self.section().interval, awaited).await.ok();
         }
     }
 
@@ -248,7 +256,7 @@ impl Mirror {
             || catalogue.is_of_earlier_founding(list)
     }
 
-    /// Looks something up in the catalogue. If it is not there, the next confirmation decides.
+    /// Looks something up in the catalogue. If it is not there, the next confirmation decides, and is asked for early.
     async fn find(
         &self,
         find: impl Fn(&Catalogue) -> Option<Result<MirroredRound, ApiError>> + Sync,
@@ -257,6 +265,9 @@ impl Mirror {
         let is_decided = |catalogue: &Catalogue| {
             !catalogue.is_in_contact(Instant::now()) || catalogue.confirmed >= Some(asked) || find(catalogue).is_some()
         };
+        if !is_decided(&confirmations.borrow()) {
+            self.is_awaited.notify_one();
+        }
         let decided = timeout(self.section().interval * CONFIRMATION_INTERVALS, confirmations.wait_for(is_decided));
         let Ok(Ok(catalogue)) = decided.await else { return Some(Err(ApiError::MirrorOutOfContact)) };
         find(&catalogue)

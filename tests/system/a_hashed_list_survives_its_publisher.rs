@@ -119,6 +119,8 @@ async fn without_memory_for_a_third_list_the_spare_one_goes_but_never_the_one_in
     let series = client.series("blocklist");
     let large = || domains(&"long value ".repeat(150));
     series.publish_hashed(large()?).await?;
+    // Depending on its salt, the padding of this list may get a warning.
+    client.take_warnings();
     series.publish_hashed(domains("second")?).await?;
     take_all_memory(&client).await?;
 

@@ -15,7 +15,7 @@ mod routes;
 
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
-use clap::{Args, builder::NonEmptyStringValueParser};
+use clap::Args;
 use silhouette_telemetry::{LogFormat, LogWriter, Logs};
 use tokio::{
     signal::unix::{SignalKind, signal},
@@ -51,10 +51,10 @@ SIGTERM stops it after the checks in flight. See docs/guides/agent.md."
 )]
 pub(crate) struct Agent {
     /// Series in which keys are checked with private queries
-    #[arg(value_name = "SERIES", required_unless_present = "copied", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(value_name = "SERIES", required_unless_present = "copied", value_parser = parse_series)]
     queried: Vec<String>,
     /// Keep a downloaded copy of this series, so that checks send nothing and outlast an outage; repeat the flag for several
-    #[arg(long = "copy", value_name = "SERIES", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long = "copy", value_name = "SERIES", value_parser = parse_series)]
     copied: Vec<String>,
     /// Accept only lists that are signed with this key and have not expired; repeat the flag to accept several keys
     #[arg(long = "public-key", value_name = "KEY", required = true, allow_hyphen_values = true)]
@@ -123,6 +123,14 @@ fn start_log(debug: bool) -> Result<LogWriter, Failure> {
     Ok(writer)
 }
 
+/// Other flags take lists with commas, and an agent with such a name would run without ever becoming ready.
+fn parse_series(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() || text.contains([',', ' ']) {
+        return Err("expected the name of one series; give several as separate arguments");
+    }
+    Ok(text.to_owned())
+}
+
 fn parse_loopback(text: &str) -> Result<SocketAddr, &'static str> {
     match text.parse::<SocketAddr>() {
         Ok(address) if address.ip().is_loopback() => Ok(address),
@@ -141,6 +149,12 @@ fn parse_duration(text: &str) -> Result<Duration, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn series_that_are_joined_by_commas_are_refused() {
+        assert!(parse_series("breached").is_ok());
+        assert!(parse_series("breached,blocklist").is_err() && parse_series("").is_err());
+    }
 
     #[test]
     fn checks_are_served_only_on_loopback() {

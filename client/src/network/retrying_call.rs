@@ -111,7 +111,7 @@ impl RetryingCall {
         answer: impl Future<Output = Result<T, Status>> + Send,
     ) -> Result<Option<T>, Error> {
         let (begun, upload) = (Instant::now(), (self.call.bytes > 0).then(|| link.begin_upload(self.transfer_time)));
-        let outcome = self.wait(link, answer).await;
+        let outcome = self.wait(link, answer, |_| ()).await;
         drop(upload);
         match outcome {
             Ok(answer) => {
@@ -125,28 +125,41 @@ impl RetryingCall {
         }
     }
 
-    /// Waits for an answer, or for the next message of a stream, as long as an attempt may take. A lookup that could ask any node
-    /// waits on while data arrives, since the next node would be behind the same slow link. If a later call has overtaken it,
-    /// the link is not the cause.
-    pub(crate) async fn wait<T>(
-        &self,
+    /// Waits for the next message of a stream. On a very slow link, that can take longer than the call's timeout, so its bytes
+    /// count as progress.
+    pub(crate) async fn next_message<T>(
+        &mut self,
+        link: &Arc<Link>,
+        message: impl Future<Output = Result<T, Status>> + Send,
+    ) -> Result<T, Failure> {
+        self.wait(link, message, Self::progressed).await
+    }
+
+    /// Waits for an answer as long as an attempt may take. A lookup that could ask any node waits on while data arrives, since
+    /// the next node would be behind the same slow link. If a later call has overtaken it, the link is not the cause.
+    async fn wait<T>(
+        &mut self,
         link: &Arc<Link>,
         answer: impl Future<Output = Result<T, Status>> + Send,
+        on_data: fn(&mut Self),
     ) -> Result<T, Failure> {
-        let (mut answer, may_wait_on) = (pin!(answer), self.call.route.is_some() && self.only.is_none());
-        let begun = Instant::now();
+        let (network, call, begun) = (Arc::clone(&self.network), self.call, Instant::now());
+        let (mut answer, may_wait_on) = (pin!(answer), call.route.is_some() && self.only.is_none());
         let is_link_slow = |before| link.bytes_received() - before >= FLOWING_BYTES && !link.has_answered_since(begun);
         let in_time = async {
             loop {
                 let (time_limit, before) = (self.attempt_timeout(), link.bytes_received());
                 match timeout(time_limit, &mut answer).await {
                     Ok(answer) => return answer.map_err(|status| Failure::from_status(&status)),
-                    Err(_) if may_wait_on && is_link_slow(before) && !self.left().is_zero() => {}
+                    Err(_) if may_wait_on && is_link_slow(before) => on_data(self),
                     Err(_) => return Err(Failure::silent(time_limit)),
+                }
+                if self.left().is_zero() {
+                    return Err(Failure::silent(self.time_limit));
                 }
             }
         };
-        self.network.unless_silent(link, self.call, in_time).await
+        network.unless_silent(link, call, in_time).await
     }
 
     /// Connects to the next node that can be reached, after a pause if one is due.
@@ -308,7 +321,9 @@ impl RetryingCall {
         };
         let addresses = addresses.iter().map(Address::as_str).collect::<Vec<_>>().join(", ");
         // A step of a longer operation has only the rest of the timeout, but users know the whole.
-        let after = self.network.settings().timeout;
+        let timeout = self.network.settings().timeout;
+        let has_deadline = self.call.route.is_some_and(|route| route.deadline.is_some());
+        let after = if has_deadline { timeout.min(self.since.elapsed()) } else { timeout };
         std::mem::take(&mut self.errors).conclude(self.call.what, self.call.changes, after, addresses)
     }
 }

@@ -30,8 +30,9 @@ use crate::{Error, request::Connection};
 const PATIENCE: Duration = Duration::from_millis(200);
 /// How many other servers, or new connections, are tried to show that the fault is not this client's link.
 const WITNESSES: usize = 3;
-/// A new connection receives its first bytes only after this many round trips: for the name, TCP and TLS.
-const OPENING_ROUND_TRIPS: u32 = 4;
+/// After a witness has answered, the quiet connection gets this many times as long. It may still be opening, which takes that many
+/// round trips, and a server that was short of processor time catches up with its connections in any order.
+const GRACE_FACTOR: u32 = 4;
 /// The longest time in which a server that has failed must answer a health check to get calls again.
 const READMISSION_TIME: Duration = Duration::from_secs(1);
 
@@ -129,20 +130,18 @@ impl Network {
     async fn witness_of_silence(&self, link: &Link) -> Arc<Link> {
         loop {
             link.quiet_for(PATIENCE).await;
-            let (asked, before) = (Instant::now(), link.bytes_received());
-            let witness = self.find_witness(link).await;
-            if before == 0 {
-                sleep(OPENING_ROUND_TRIPS * asked.elapsed()).await;
-            }
+            let before = link.bytes_received();
+            let (witness, time) = self.find_witness(link).await;
+            sleep((GRACE_FACTOR * time).max(PATIENCE / 2)).await;
             if link.bytes_received() == before {
                 return witness;
             }
         }
     }
 
-    /// Returns another link that answers a health check, if one ever does. Without other servers it tries new connections to
-    /// the same address, which may be a load balancer's. Those cost a handshake, so they need the budget.
-    async fn find_witness(&self, suspect: &Link) -> Arc<Link> {
+    /// Returns another link that answers a health check, if one ever does, and the time that it took. Without other servers it
+    /// tries new connections to the same address, which may be a load balancer's. Those cost a handshake, so they need the budget.
+    async fn find_witness(&self, suspect: &Link) -> (Arc<Link>, Duration) {
         let mut others = self.directory.reachable(Instant::now());
         others.retain(|address| *address != suspect.address);
         let try_one = |(index, other)| async move {
@@ -151,7 +150,8 @@ impl Network {
                 Some(address) => self.directory.link(address),
                 None => self.pace.take_attempt().then(|| Link::new(suspect.address.clone()))?,
             };
-            link.probe(&self.settings).await.ok().map(|()| link)
+            let asked = Instant::now();
+            link.probe(&self.settings).await.ok().map(|()| (link, asked.elapsed()))
         };
         let mut tries: FuturesUnordered<_> =
             (0..WITNESSES).map(|index| (index, others.get(index))).map(try_one).collect();

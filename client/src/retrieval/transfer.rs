@@ -162,7 +162,7 @@ where
         let Some(response) = attempts.attempt(&link, opened).await.map_err(refused)? else { continue };
         let mut parts = response.into_inner();
         let failure = loop {
-            let (bytes, total_bytes) = match attempts.wait(&link, parts.message()).await {
+            let (bytes, total_bytes) = match attempts.next_message(&link, parts.message()).await {
                 Ok(Some(part)) => part.into_part(),
                 Ok(None) => break Failure::Broken("the stream ended too early".to_owned()),
                 Err(failure) => break failure,

@@ -202,7 +202,8 @@ impl Series {
     }
 
     async fn download_newest(&self) -> Result<CachedList, Error> {
-        let route = self.client.network.begin_lookup(None);
+        // With the deadline, a lookup that waits for the first copy learns in time why servers cannot be reached.
+        let route = self.client.network.begin_lookup(self.deadline);
         let mut restarts = Restarts::new(self.client.network.settings());
         loop {
             let FoundList { list, .. } = self.ask_servers(route).await?;

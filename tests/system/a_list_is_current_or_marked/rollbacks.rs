@@ -85,6 +85,34 @@ async fn beside_a_mirror_that_is_cut_off_a_node_or_a_healthy_mirror_gives_the_re
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_does_not_wait_for_a_mirrors_next_interval_to_learn_that_a_list_is_gone() -> Result<()> {
+    const INTERVAL: Duration = Duration::from_mins(1);
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let owner = cluster.client()?.series("daily");
+    for value in ["restored", "withdrawn"] {
+        owner.publish_hashed(domains(value)?).await?;
+    }
+    let configuration = Configuration::short_times()
+        .set("mirror.public_series", json!(["daily"]))
+        .time("mirror.interval", INTERVAL)
+        .time("mirror.contact_timeout", 10 * INTERVAL);
+    let mut mirror = cluster.mirror("mirror", configuration)?;
+    mirror.start().await?;
+    let reader = series_at(&[&mirror])?.deadline(INTERVAL / 3);
+    comes_to_serve(&mirror, "withdrawn", false).await?;
+    ensure!(read(&reader).await?.0 == "withdrawn");
+
+    owner.rollback().await?;
+    // The question about a list that the mirror lacks makes it learn of the rollback.
+    let client = Client::builder().endpoint(mirror.addresses().client.to_string()).timeout(INTERVAL / 3).build()?;
+    let error = client.shape("daily/99").await.err().context("there is such a list")?;
+    ensure!(error.known_reason() == Some(Reason::RoundNotFound), "{error}");
+    ensure!(read(&reader).await?.0 == "restored");
+    cluster.passed();
+    Ok(())
+}
+
 /// Answers every request for a description with the first response.
 #[derive(Default)]
 struct FirstDescription(Option<Bytes>);

@@ -84,6 +84,20 @@ async fn a_download_that_takes_longer_than_any_lookup_or_attempt_crosses_the_lin
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_may_take_longer_than_the_timeout_while_its_bytes_arrive() -> Result<()> {
+    const TIMEOUT: Duration = Duration::from_secs(3);
+    /// The size of a node's messages.
+    const MESSAGE_BYTES: u64 = 256 << 10;
+    let provider = Provider::start().await?;
+    let first_message = provider.shape().await?.encoding_bytes().min(MESSAGE_BYTES);
+    let link = SlowLink::new(first_message * 8 / (2 * TIMEOUT.as_secs()));
+    let client = client_of([link.to(address(provider.node())).await?]).timeout(TIMEOUT);
+    check(&provider.reader(client)?.mode(Mode::Download)).await?;
+    provider.passed();
+    Ok(())
+}
+
 /// Makes this many checks, none of which may read a download.
 async fn query(series: &Series, checks: u64) -> Result<()> {
     for number in 1..=checks {

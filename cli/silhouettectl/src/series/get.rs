@@ -32,7 +32,7 @@ Examples:
     after_help = "\
 In a list that was published with --keys, a key may be spelt as people type it,
 and MATCH is the entry that was found. A key that is not valid for the list's
-kind is an error, and never reported as absent."
+kind is an error. A hash of another length than the list's gets a warning."
 )]
 pub(crate) struct Get {
     /// Name of the series

@@ -75,9 +75,16 @@ pub(crate) struct Route {
     turn: usize,
     /// When the lookup is given up. A call does not pause until then, but reports why it has failed.
     deadline: Option<Instant>,
+    /// Whether the calls are about one list of a series. If that is gone, the lookup chooses another.
+    is_for_list: bool,
 }
 
 impl Route {
+    /// The same servers, for calls about one list of a series.
+    pub(crate) const fn for_list(self) -> Self {
+        Self { is_for_list: true, ..self }
+    }
+
     /// The same servers, for a call that goes on after its lookup has ended.
     pub(crate) const fn without_deadline(self) -> Self {
         Self { deadline: None, ..self }
@@ -162,7 +169,7 @@ impl Network {
     /// The route of a lookup that begins now, and may take this long.
     pub(crate) fn begin_lookup(&self, deadline: Option<Duration>) -> Route {
         let deadline = deadline.and_then(|deadline| Instant::now().checked_add(deadline));
-        Route { turn: self.directory.next_lookup(), deadline }
+        Route { turn: self.directory.next_lookup(), deadline, is_for_list: false }
     }
 
     /// All nodes in the order in which this call asks them.

@@ -137,24 +137,23 @@ impl ListPlan {
         self.parts.iter().map(|part| part.layout.false_hit_rate()).fold(0.0, f64::max)
     }
 
-    /// A warning if padding makes the download many times as large as the entries.
+    /// A warning if the padding of values makes the download many times as large as the entries.
     pub fn padding_warning(&self) -> Option<String> {
         let list = &self.planner.list;
         let load = list.load_of(0..=u8::MAX);
         let entry_bytes = load.entries * self.parts.first()?.layout.slot_bytes() as u64 + load.value_bytes;
         let plans = self.parts.iter().filter_map(|part| plan_of(&part.layout));
         let download_bytes: u64 = plans.map(|plan| plan.encoding_bytes()).sum();
-        if download_bytes < NOTABLE_DOWNLOAD_BYTES.max(NOTABLE_PADDING_FACTOR * entry_bytes) {
+        let longest = *list.value_lengths().end();
+        // Without values, padding comes from the cluster's limits, and the advice would not help.
+        if longest == 0 || download_bytes < NOTABLE_DOWNLOAD_BYTES.max(NOTABLE_PADDING_FACTOR * entry_bytes) {
             return None;
         }
-        let advice = match list.value_lengths().end() {
-            0 => "list fewer very deep names".to_owned(),
-            longest => format!("shorten the values, of which the longest has {longest} bytes"),
-        };
         let [entries, download] = [entry_bytes, download_bytes].map(|bytes| bytes as f64 / 1e6);
         Some(format!(
             "the entries take {entries:.1} MB, but the list is a download of {download:.0} MB, since every bucket is padded to \
-             the size of the fullest; to make downloads and lookups smaller, {advice}"
+             the size of the fullest; to make downloads and lookups smaller, shorten the values, of which the longest has \
+             {longest} bytes"
         ))
     }
 }

@@ -11,7 +11,7 @@ use super::{
     failure::AttemptErrors,
 };
 use crate::{
-    Error, Refusal,
+    Error, Reason, Refusal,
     refusal::TryAgain,
     request,
     request::{Connection, with_request_id},
@@ -40,6 +40,8 @@ pub(crate) struct RetryingCall {
     transfer_time: Duration,
     /// Whether it has already tried again with credentials that may be newer.
     renewed: bool,
+    /// A mirror's word that the list is gone. It stands unless another server has the list at the first try.
+    gone: Option<Refusal>,
 }
 
 impl RetryingCall {
@@ -67,6 +69,7 @@ impl RetryingCall {
             since: Instant::now(),
             transfer_time: network.pace.transfer_time(call.bytes),
             renewed: false,
+            gone: None,
         }
     }
 
@@ -195,6 +198,7 @@ impl RetryingCall {
             match self.selector.step(candidates, request::random_fraction()) {
                 Step::Ask(address) if self.avoided.contains(&address) => {}
                 Step::Ask(address) => return Ok(address),
+                _ if let Some(refusal) = self.gone.take() => return Err(Error::Refused(refusal)),
                 Step::GiveUp => return Err(self.conclude()),
                 Step::Pause(pause) => {
                     if !self.has_time_after(pause) || self.misses_deadline_after(pause) {
@@ -211,6 +215,20 @@ impl RetryingCall {
     pub(crate) fn fail(&mut self, address: &Address, failure: Failure) -> Result<(), Error> {
         tracing::debug!(%address, call = self.call.what, cause = failure.cause(), "attempt failed");
         self.network.record_failure(address, &failure);
+        if let Failure::Refused(refusal) = &failure
+            && refusal.is(Reason::RoundNotFound)
+            && refusal.try_again() == TryAgain::Elsewhere
+            && self.call.route.is_some_and(|route| route.is_for_list)
+        {
+            // A mirror asks the cluster before it says so, unless it does not serve the series at all. Waiting for a server
+            // that is down would hold every reader up after a rollback.
+            let (mut down, up) =
+                (self.network.directory().addresses(), self.network.directory().reachable(Instant::now()));
+            down.retain(|address| !up.contains(address));
+            self.selector.postpone(down);
+            self.gone = Some(refusal.clone());
+            return Ok(());
+        }
         // Connections keep the credentials with which they began, and may have newer ones by now. `record_failure` has
         // closed them.
         let may_renew = !self.renewed && matches!(&failure, Failure::Refused(refusal) if refusal.rejects_credentials());
@@ -292,6 +310,7 @@ impl RetryingCall {
         self.selector.restart();
         self.selector.mark_cluster_exists();
         self.errors.progressed();
+        self.gone = None;
     }
 
     /// How long one node may take to respond.

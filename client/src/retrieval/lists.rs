@@ -38,6 +38,7 @@ pub(crate) async fn choose_list(
     let (mut choice, mut step) = (client.cache.begin_choice(series, public_keys, now_ms()), ChoiceStep::Ask);
     let list = loop {
         let request = GetShapeRequest { accepts_plain: true, ..choice.rules.request() };
+        let route = if matches!(request.round, Some(Round::RoundId(_))) { route.for_list() } else { route };
         let answer = match (step, agreement) {
             (ChoiceStep::Read(list), _) => break *list,
             (ChoiceStep::Ask, Agreement::AnyNode) => ask(network, agreement, route, &request, Ok).await,

@@ -207,7 +207,7 @@ impl Series {
         let mut restarts = Restarts::new(self.client.network.settings());
         loop {
             let FoundList { list, .. } = self.ask_servers(route).await?;
-            match Source::new(&self.client, route).download_in_background(&list.round).await {
+            match Source::new(&self.client, route.for_list()).download_in_background(&list.round).await {
                 Ok(()) => return Ok(list),
                 Err(error) => restarts.pause_or_fail(error).await?,
             }

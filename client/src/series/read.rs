@@ -182,7 +182,8 @@ impl<'a> GetNewest<'a> {
     pub(super) async fn find(&mut self) -> Result<Found, Error> {
         let network = Arc::clone(&self.series.client.network);
         let (deadline, route) = (self.series.deadline, network.begin_lookup(self.series.deadline));
-        let (source, mut restarts) = (Source::new(&self.series.client, route), Restarts::new(network.settings()));
+        let (source, mut restarts) =
+            (Source::new(&self.series.client, route.for_list()), Restarts::new(network.settings()));
         if self.series.refresh.is_some() {
             self.mode = Mode::Download;
         }

@@ -113,11 +113,7 @@ fn every_metric_that_a_page_names_is_in_the_catalogue() {
     for page in &pages {
         for word in words(&page.text) {
             let is_metric = families.iter().any(|family| word.starts_with(family)) && !is_module(word);
-            assert!(
-                !is_metric || known.contains(word),
-                "{} names {word}, which no program exports",
-                page.name
-            );
+            assert!(!is_metric || known.contains(word), "{} names {word}, which no program exports", page.name);
         }
     }
 }

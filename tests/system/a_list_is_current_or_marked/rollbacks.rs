@@ -113,6 +113,29 @@ async fn a_reader_does_not_wait_for_a_mirrors_next_interval_to_learn_that_a_list
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mirror_that_is_down_does_not_hold_readers_up_after_a_rollback() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let owner = cluster.client()?.series("daily");
+    for value in ["restored", "withdrawn"] {
+        owner.publish_hashed(domains(value)?).await?;
+    }
+    let mirror = mirror_of(&cluster, "mirror", cluster.endpoints().remove(0)).await?;
+    comes_to_serve(&mirror, "withdrawn", false).await?;
+    let down = RecordingRelay::to(&mirror).await?;
+    down.fall_silent();
+    // The deadline comes long before the client would give the silent server up.
+    let client = Client::builder().endpoints([mirror.addresses().client.to_string(), down.endpoint()]);
+    let reader = client.timeout(Duration::from_hours(1)).build()?.series("daily").deadline(Duration::from_secs(30));
+    ensure!(read(&reader).await?.0 == "withdrawn");
+
+    owner.rollback().await?;
+    comes_to_serve(&mirror, "restored", false).await?;
+    ensure!(read(&reader).await?.0 == "restored");
+    cluster.passed();
+    Ok(())
+}
+
 /// Answers every request for a description with the first response.
 #[derive(Default)]
 struct FirstDescription(Option<Bytes>);

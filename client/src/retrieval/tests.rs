@@ -62,7 +62,7 @@ fn open_round() -> (HeldRound, u32) {
     let mut round = HeldRound::with_pairs(1, 50_000);
     round.shape.downloads = v1::Downloads::Allowed.into();
     let shape = Shape::from_wire(&round.shape).expect("a description");
-    let queries = (1..).find(|&queries| plan(&shape, 0, queries.into(), Mode::Auto) == Retrieval::Download);
+    let queries = (1..100_000).find(|&queries| plan(&shape, 0, queries.into(), Mode::Auto) == Retrieval::Download);
     (round, queries.expect("a download is cheaper"))
 }
 
@@ -92,14 +92,18 @@ async fn calls_wait_for_busy_nodes_and_only_a_few_are_sent_twice() {
     let client = client_of(&nodes).attempt_timeout(TIME_LIMIT / 3).build().expect("a client");
     let look_up = || client.get_many(uid(1), ["vertex-5"]).exactly(1).into_future();
     look_up().await.expect("answers");
-    nodes.iter().for_each(|node| node.answer_queries(false));
+    for node in &nodes {
+        node.answer_queries(false);
+    }
     let lookups = tokio::spawn(try_join_all((0..20).map(|_| look_up())));
     // All twenty become due for a second attempt together. The budget has three.
     let queries = || nodes.iter().map(|node| node.received().queries).sum::<u64>();
     while queries() < 1 + 20 + 3 {
         sleep(Duration::from_millis(10)).await;
     }
-    nodes.iter().for_each(|node| node.answer_queries(true));
+    for node in &nodes {
+        node.answer_queries(true);
+    }
     lookups.await.expect("no panic").expect("answers");
     assert_eq!(queries(), 1 + 20 + 3);
 }

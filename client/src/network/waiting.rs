@@ -30,8 +30,8 @@ use crate::{Error, request::Connection};
 const PATIENCE: Duration = Duration::from_millis(200);
 /// How many other servers, or new connections, are tried to show that the fault is not this client's link.
 const WITNESSES: usize = 3;
-/// After a witness has answered, the quiet connection gets this many times as long. It may still be opening, which takes that many
-/// round trips, and a server that was short of processor time catches up with its connections in any order.
+/// After a witness has answered, the quiet connection gets this many of the witness's round trips. It may still be opening, which
+/// takes as many, and a server that was short of processor time catches up with its connections in any order.
 const GRACE_FACTOR: u32 = 4;
 /// The longest time in which a server that has failed must answer a health check to get calls again.
 const READMISSION_TIME: Duration = Duration::from_secs(1);
@@ -139,7 +139,7 @@ impl Network {
         }
     }
 
-    /// Returns another link that answers a health check, if one ever does, and the time that it took. Without other servers it
+    /// Returns another link that answers a health check, if one ever does, and its round-trip time. Without other servers it
     /// tries new connections to the same address, which may be a load balancer's. Those cost a handshake, so they need the budget.
     async fn find_witness(&self, suspect: &Link) -> (Arc<Link>, Duration) {
         let mut others = self.directory.reachable(Instant::now());
@@ -150,6 +150,7 @@ impl Network {
                 Some(address) => self.directory.link(address),
                 None => self.pace.take_attempt().then(|| Link::new(suspect.address.clone()))?,
             };
+            link.connect(&self.settings).await.ok()?;
             let asked = Instant::now();
             link.probe(&self.settings).await.ok().map(|()| (link, asked.elapsed()))
         };

@@ -81,7 +81,7 @@ pub enum Method {
 pub struct Traffic {
     /// Number of queries sent, including dummies. Retries are not counted.
     pub queries: u64,
-    /// Bytes of queries. With [`Agreement::Majority`], a query and its answer count once for each node of a majority.
+    /// Bytes of queries. With a [majority](crate::Agreement::Majority), a query and its answer count once for each of its nodes.
     pub bytes_sent: u64,
     /// Bytes of answers, hint and encoding.
     pub bytes_received: u64,

@@ -143,9 +143,12 @@ python-environment:
 
 MATHEMATICS := --package silhouette-okvs --package silhouette-pir
 
-test-arm: setup ## Check the known answers of okvs and pir on ARM, under qemu
+# The last line emulates a processor without dot products, which must get the same answers from the portable kernel.
+test-arm: setup ## Check ARM's kernel and the known answers of okvs and pir, under qemu
 	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-okvs --test known_answers
+	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib the_kernel_for_arm -- --ignored
 	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin
+	QEMU_CPU=cortex-a72 tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin_hint
 
 # In the release profile, since that has the instructions that users run.
 test-constant-time: setup ## Check that no secret changes which instructions an optimised client runs
@@ -214,7 +217,7 @@ mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/s
 
 ##@ Benchmarks
 .PHONY: bench bench-release bench-okvs bench-pir bench-scan bench-system bench-lists bench-large bench-mirrors bench-readers
-.PHONY: loadtest profile
+.PHONY: bench-limits loadtest profile
 
 # All measurements go to one report; docs/reference/performance.md is written from it.
 REPORT := $(TARGET)/bench/report.json
@@ -260,6 +263,10 @@ bench-system: build etcd ## Measure real clusters and lists (GRAPH=FILE adds an 
 bench-lists: build ## Measure signed lists of up to ten million keys
 	@tools/setup.sh ip
 	$(CLUSTERS) domains; status=$$?; $(CLUSTERS) sizes && exit $$status
+
+bench-limits: build ## Measure lists of 24.5 and 100 million keys under the default limits
+	@tools/setup.sh ip
+	$(CLUSTERS) limits
 
 bench-large: build ## Measure one large signed list (SIZE=1e9)
 	@tools/setup.sh ip

@@ -299,6 +299,49 @@ spec:
                 items:
                   description: A list that a Job downloads and publishes on a schedule.
                   properties:
+                    allow:
+                      description: |-
+                        Entries that are never listed, each like a line of an allowlist. A change starts a Job at once. Anyone who can read this
+                        resource or the Job's pod sees them. They need an image of version 0.6.
+                      items:
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      maxItems: 250
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    allowlists:
+                      description: |-
+                        Files with entries that are never listed, one entry or rule per line. If one fails, nothing is published. They need an
+                        image of version 0.6.
+                      items:
+                        description: A file with entries that are never listed.
+                        properties:
+                          column:
+                            description: 'The column of a table that has the entries: a title, or a number from 1.'
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          secretName:
+                            description: 'A Secret whose entry `headers` has headers for this download, one `Name: value` per line.'
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          url:
+                            description: The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it.
+                            maxLength: 2048
+                            minLength: 1
+                            type: string
+                        required:
+                        - url
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .url
+                          message: url must begin with http:// or https://, and have no spaces
+                          rule: '!has(self.url) || self.url.matches(''^https?://[^[:space:]]+$'')'
+                      maxItems: 8
+                      type: array
+                      x-kubernetes-list-type: atomic
                     args:
                       description: Further arguments of `silhouettectl series publish`, such as `--valid-for=2d`. They are passed as they are.
                       items:
@@ -315,11 +358,13 @@ spec:
                       type: string
                     keys:
                       description: |-
-                        The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Hex` or `Text`. Default: the list is not
-                        hashed, and keys are compared byte for byte.
+                        The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. `Url` and `Ip` need
+                        an image of version 0.6. Default: the list is not hashed, and keys are compared byte for byte.
                       enum:
                       - Domain
                       - Host
+                      - Url
+                      - Ip
                       - Hex
                       - Text
                       type: string
@@ -420,6 +465,43 @@ spec:
                       maxLength: 253
                       minLength: 1
                       type: string
+                    sources:
+                      description: |-
+                        Files that are joined into one list, in place of `url`, `column` and `secretName`. If one fails, nothing is
+                        published. More than one needs an image of version 0.6.
+                      items:
+                        description: One of the files that make up a list.
+                        properties:
+                          column:
+                            description: 'The columns of a table that have the keys and the values, as `KEY` or `KEY,VALUE`: titles, or numbers from 1.'
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          secretName:
+                            description: |-
+                              A Secret whose entry `headers` has headers for this download, one `Name: value` per line. If `url` is not set, the
+                              Secret has the entry `url`, and `headers` is optional.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          url:
+                            description: |-
+                              The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it. Default: the entry `url` of
+                              `secretName`, which suits a URL with a key, and needs an image of version 0.6.
+                            maxLength: 2048
+                            minLength: 1
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .url
+                          message: url must begin with http:// or https://, and have no spaces
+                          rule: '!has(self.url) || self.url.matches(''^https?://[^[:space:]]+$'')'
+                        - message: set url, or name a Secret with the entry url in secretName
+                          rule: has(self.url) || has(self.secretName)
+                      maxItems: 16
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: atomic
                     staleAfterSeconds:
                       description: 'How long after its last publication the list counts as stale. Default: as soon as an attempt fails.'
                       format: int64
@@ -444,8 +526,10 @@ spec:
                   - fieldPath: .url
                     message: url must begin with http:// or https://, and have no spaces
                     rule: '!has(self.url) || self.url.matches(''^https?://[^[:space:]]+$'')'
-                  - message: set url, or name a Secret with the entry url in secretName
-                    rule: has(self.url) || has(self.secretName)
+                  - message: set url, or name a Secret with the entry url in secretName, or set sources
+                    rule: has(self.url) || has(self.secretName) || has(self.sources)
+                  - message: with sources, set url, column and secretName in each source instead
+                    rule: '!has(self.sources) || !(has(self.url) || has(self.column) || has(self.secretName))'
                   - fieldPath: .publicKey
                     message: publicKey must be the 64 hexadecimal digits that silhouettectl series keygen printed
                     rule: '!has(self.publicKey) || self.publicKey.matches(''^[0-9A-Fa-f]{64}$'')'
@@ -455,6 +539,8 @@ spec:
                     rule: '!has(self.publicDownloads) || !self.publicDownloads || (has(self.public) && self.public)'
                   - message: column, minKeys and signingKeySecretName are for hashed lists, so they need keys
                     rule: has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))
+                  - message: sources, allowlists and allow are for hashed lists, so they need keys
+                    rule: has(self.keys) || !(has(self.sources) || has(self.allowlists) || has(self.allow))
                 maxItems: 16
                 type: array
                 x-kubernetes-list-map-keys:

@@ -48,6 +48,17 @@ pub(crate) struct Listing {
     pub(crate) limits: Limits,
     /// The node's clock, in whole seconds, unless a proxy has removed the header `date`.
     pub(crate) date: Option<SystemTime>,
+    /// The cluster's version, or 0 below version 7.
+    pub(crate) cluster_version: u32,
+}
+
+/// How a new round relates to the other parts of its list.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct PartOptions {
+    /// The nodes refuse the round unless they also have the memory for this many more like it.
+    pub(crate) further_parts: u32,
+    /// The part whose public seed it takes.
+    pub(crate) seed_of: Option<RoundUid>,
 }
 
 impl Client {
@@ -148,12 +159,15 @@ impl Client {
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round.
     /// [`Error::Precondition`] with `UNIMPLEMENTED` if a node is too old for an option; the round then exists without it.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
-        self.start_part(id.into(), spec, 0).await
+        self.start_part(id.into(), spec, PartOptions::default()).await
     }
 
-    /// Starts a round, unless the nodes lack the memory for it and for some further ones with the same spec.
-    pub(crate) async fn start_part(&self, id: String, spec: &RoundSpec, further_parts: u32) -> Result<Round, Error> {
-        let request = StartRoundRequest { further_parts, ..self.start_request(id, spec)? };
+    /// Starts a round that may be one of several parts of a list.
+    pub(crate) async fn start_part(&self, id: String, spec: &RoundSpec, options: PartOptions) -> Result<Round, Error> {
+        let mut request = StartRoundRequest { further_parts: options.further_parts, ..self.start_request(id, spec)? };
+        if let (Some(spec), Some(uid)) = (&mut request.spec, options.seed_of) {
+            spec.seed_of_uid = uid.to_string();
+        }
         let ask = |connection| {
             let request = request.clone();
             async move { rounds(connection).start_round(request).await }
@@ -316,7 +330,8 @@ impl Client {
             }
             // Nodes that do not support pages return all rounds at once.
             if page.next_page_token.is_empty() {
-                return Ok(Listing { rounds: listed, limits: page.limits.into_iter().collect(), date });
+                let limits = page.limits.into_iter().collect();
+                return Ok(Listing { rounds: listed, limits, date, cluster_version: page.cluster_version });
             }
             page_token = page.next_page_token;
         }
@@ -403,7 +418,7 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_READY`, `ROUND_FAILED` or `ROUND_NOT_FOUND`.
     pub async fn shape(&self, round: impl Into<RoundName>) -> Result<Shape, Error> {
-        Ok(with_request_id(self.source().describe(&round.into())).await?.shape)
+        Ok(with_request_id(self.source().describe(&round.into())).await?.latest_shape())
     }
 }
 

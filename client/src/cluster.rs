@@ -107,8 +107,8 @@ impl Cluster {
     /// restarts. `None` restores each node's configured level. The result has each node's new level, or its error.
     pub async fn set_log_level(&self, level: Option<&str>) -> Vec<(Address, Result<String, Error>)> {
         self.at_each_node(|node| async move {
-            let request = SetLogLevelRequest { level: level.unwrap_or_default().to_owned() };
-            let ask = |connection| async move { cluster(connection).set_log_level(request).await };
+            let request = || SetLogLevelRequest { level: level.unwrap_or_default().to_owned() };
+            let ask = |connection| async move { cluster(connection).set_log_level(request()).await };
             match self.network.call_once(&node, Call::changes("changing the log level"), ask).await {
                 Err(error) if error.is_unimplemented() => {
                     let problem = format!("{node} cannot change its log level while it runs; update the node first");

@@ -2,7 +2,8 @@
 //! [`Series::publish_hashed`](crate::Series::publish_hashed) and [`Series::verified_by`](crate::Series::verified_by).
 
 pub use silhouette_lists::{
-    AddError, Columns, FileError, Hit, InvalidKey, KeyColumn, KeyError, KeyKind, List, ListBuilder, ListFile,
-    ListSummary, PublicKey, ReadProgress, SigningKey, SpillError, Tally, UnknownKeyKind, Verdict, is_html, read_file,
-    read_file_with_progress, read_key_column, suggest_flags, wrong_column_warning,
+    AddError, Allowlist, CheaperLimit, Columns, FileError, FileSummary, Hit, InvalidKey, KeyColumn, KeyError, KeyKind,
+    List, ListBuilder, ListCost, ListFile, ListSummary, PublicKey, ReadProgress, SigningKey, SourceSize, SpillError,
+    Tally, UnknownKeyKind, Verdict, is_html, read_file, read_file_with_progress, read_key_column, suggest_flags,
+    wrong_column_warning,
 };

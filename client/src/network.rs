@@ -191,23 +191,40 @@ impl Network {
         RetryingCall::anywhere(self, call, self.settings.timeout).answer(ask).await
     }
 
-    /// Makes a call at one node, without retries.
+    /// Makes a call at one node, without retries. Only if a connection of earlier calls breaks does it try a new one: the node
+    /// may have been closing the old one, because of its age or its certificate.
     pub(crate) async fn call_once<T, A>(
         self: &Arc<Self>,
         address: &Address,
         call: Call,
-        ask: impl FnOnce(Connection) -> A + Send,
+        ask: impl Fn(Connection) -> A + Send + Sync,
     ) -> Result<T, Error>
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         with_request_id(async {
-            self.attempt(address, call, ask).await.map_err(|failure| {
+            let (begun, time_limit) = (Instant::now(), self.single_attempt_timeout());
+            let mut errors = failure::AttemptErrors::default();
+            let mut is_reused = self.directory.link(address).is_open();
+            loop {
+                let failure = match self.attempt(address, call, &ask).await {
+                    Ok(answer) => return Ok(answer),
+                    Err(failure) => failure,
+                };
+                let waited = begun.elapsed().min(time_limit);
+                if is_reused && matches!(failure, Failure::Broken(_)) && waited < time_limit {
+                    self.directory.replace_link(Link::new(address.clone()));
+                    errors.add(failure);
+                    is_reused = false;
+                    continue;
+                }
                 self.record_failure(address, &failure);
-                let mut errors = failure::AttemptErrors::default();
+                if let Failure::Refused(refusal) = failure {
+                    return Err(Error::Refused(refusal));
+                }
                 errors.add(failure);
-                errors.conclude(call.what, call.changes, self.single_attempt_timeout(), address.to_string())
-            })
+                return Err(errors.conclude(call.what, call.changes, waited, address.to_string()));
+            }
         })
         .await
     }

@@ -15,6 +15,9 @@ const KEY: &str = "key";
 /// The metadata with which a mirror says that a round is not among its own.
 const MIRROR: &str = "mirror";
 
+/// The metadata with which a mirror adds that its settings exclude the round or series.
+const EXCLUDED: &str = "excluded";
+
 /// A server's answer if it refuses a call.
 ///
 /// The reason and the names of the metadata are stable; the message is not. `Display` shows the message and, if a key
@@ -152,6 +155,11 @@ impl Refusal {
         (self.try_again == TryAgain::Elsewhere && !self.is(Reason::Mirror) && self.metadata(MIRROR).is_none())
             || self.node_is_overloaded
             || matches!(self.known_reason(), Some(Reason::Draining | Reason::StorageFailed))
+    }
+
+    /// Whether a mirror never serves the round or series, and so cannot tell whether it exists.
+    pub(crate) fn is_excluded_by_mirror(&self) -> bool {
+        self.metadata(EXCLUDED).is_some()
     }
 
     /// Whether the node does not accept the caller's credentials.

@@ -13,6 +13,7 @@ mod electorate;
 mod lists;
 mod lookups;
 mod parts;
+mod progress;
 mod queries;
 mod shape;
 mod slot;
@@ -31,7 +32,7 @@ pub(crate) use lookups::check_room_for_keys;
 pub(crate) use parts::get_from_parts;
 pub use shape::Shape;
 pub(crate) use shape::inconsistent;
-use silhouette_pir::{Method as PirMethod, choose_method, okvs::Encoding};
+use silhouette_pir::{Method as PirMethod, choose_method_for_rounds, okvs::Encoding};
 use silhouette_proto::v1;
 pub(crate) use source::Source;
 pub(crate) use transfer::compute;
@@ -79,7 +80,7 @@ pub enum Method {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Traffic {
-    /// Number of queries sent, including dummies. Retries are not counted.
+    /// Number of queries sent, including dummies. Retries are not counted, and a query that all parts of a list answer counts once.
     pub queries: u64,
     /// Bytes of queries. With a [majority](crate::Agreement::Majority), a query and its answer count once for each of its nodes.
     pub bytes_sent: u64,
@@ -167,10 +168,12 @@ enum Retrieval {
 }
 
 /// Decides what to request, only from public numbers: the queries that this call would send, and the earlier ones in the round.
-fn plan(shape: &Shape, earlier: u64, queries: u64, mode: Mode) -> Retrieval {
+/// Each query is answered by `rounds` rounds of this shape.
+fn plan(shape: &Shape, rounds: usize, earlier: u64, queries: u64, mode: Mode) -> Retrieval {
     let Some(table) = shape.table() else { return Retrieval::Download };
     let is_allowed = shape.downloads() == Downloads::Allowed;
-    let download_pays = |queries| choose_method(&table.plan, queries, is_allowed) == PirMethod::Download;
+    let download_pays =
+        |queries| choose_method_for_rounds(&table.plan, rounds, queries, is_allowed) == PirMethod::Download;
     match mode {
         Mode::Download => Retrieval::Download,
         Mode::Auto if download_pays(queries) => Retrieval::Download,

@@ -92,7 +92,10 @@ impl Bucket<'_> {
         let (mut is_found, mut masked_span) = (Choice::from(0), 0_u32);
         for slot in self.slots.chunks_exact(layout.slot_bytes()) {
             let (fingerprint, span) = slot.split_at(layout.fingerprint_bytes);
-            let is_own = fingerprint.ct_eq(&placement.fingerprint[..layout.fingerprint_bytes]);
+            // One comparison per slot instead of one per byte, since an address takes 129 searches.
+            let differences =
+                fingerprint.iter().zip(placement.fingerprint).fold(0, |all, (one, own)| all | (one ^ own));
+            let is_own = differences.ct_eq(&0);
             is_found |= is_own;
             if !span.is_empty() {
                 masked_span.conditional_assign(&u32::from_le_bytes(bytes_at(span, 0)), is_own);

@@ -1,56 +1,28 @@
-//! Collects the entries of a hashed list, and drops those that add nothing.
+//! Collects the entries of a hashed list, and drops those that add nothing or that an exception frees.
 
-use std::{
-    collections::{HashMap, hash_map},
-    fmt,
-    ops::RangeInclusive,
-};
+use std::{collections::HashMap, fmt, mem};
 
-use silhouette_pir::okvs::MIN_CAPACITY;
 use thiserror::Error;
 
 use crate::{
-    Hit, InvalidKey, KeyKind, SpillError,
+    InvalidKey, KeyKind, List, ListSummary, SpillError,
     content::EntrySum,
-    domain::{CrowdedSuffixes, parents},
+    crowded::CrowdedBranches,
     hash::KeySalt,
     host::is_address,
-    search::{candidates, group_of},
-    spill::{Entry, Spill},
+    index::HOLE,
+    public_suffix::is_public_suffix,
+    ranges::{Range, Ranges},
+    rules::{Exception, Forms, Rules, Slot, text},
+    sources::ListSource,
+    spill::Entry,
 };
 
-/// How often something occurred, with its first example.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Tally {
-    /// The number of occurrences.
-    pub count: u64,
-    /// The first one.
-    pub example: Option<String>,
-}
+/// Up to this many hosts wait in memory for exceptions that may follow them. A longer list is hashed as it is read.
+const MAX_WAITING_HOSTS: usize = if cfg!(test) { 100 } else { 1 << 20 };
 
-impl Tally {
-    /// Counts an occurrence. `example` is called only for the first.
-    pub fn note(&mut self, example: impl FnOnce() -> String) {
-        self.count += 1;
-        self.example.get_or_insert_with(example);
-    }
-}
-
-/// What became of the keys that were added to a list.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ListSummary {
-    /// The number of different entries, including covered ones.
-    pub entries: u64,
-    /// How many keys were added again.
-    pub repeated: u64,
-    /// Domains that were dropped, since they lie below another entry.
-    pub covered: Tally,
-    /// Domains of one label, which were skipped since they would cover a whole top-level domain.
-    pub single_label: Tally,
-    /// Repeated or covered entries whose value differs from the one that readers get.
-    pub conflicting: Tally,
-}
+/// More slots within one entry get a warning, since they share a bucket. Real lists have fewer than ten.
+const NOTABLE_NESTED_SLOTS: usize = 200;
 
 /// Why a key cannot be added to a list, or looked for in it.
 #[derive(Debug, Error)]
@@ -63,51 +35,66 @@ pub enum AddError {
     Spill(#[from] SpillError),
 }
 
-/// The number of some entries, and the sum of the lengths of their values.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Load {
-    pub(crate) entries: u64,
-    pub(crate) value_bytes: u64,
-}
-
-impl Load {
-    pub(crate) const fn add(&mut self, value: &[u8]) {
-        self.entries += 1;
-        self.value_bytes += value.len() as u64;
-    }
-}
-
-/// The position and value of each name in a list of domains.
-type Names = HashMap<Box<[u8]>, (u64, Box<[u8]>)>;
-
 /// Collects the entries of a hashed list. Beyond a few million keys, their hashes go to a file in the temporary folder
-/// (`TMPDIR`), which has no name and so leaves nothing behind. Domains are kept whole, in memory.
+/// (`TMPDIR`), which has no name and so leaves nothing behind. Domains, URLs and ranges are kept whole, in memory.
 pub struct ListBuilder {
     list: List,
     added: u64,
-    names: Names,
+    rules: Rules,
+    ranges: Ranges,
+    waiting_hosts: Vec<WaitingHost>,
     sum: EntrySum,
 }
 
-/// The entries of a hashed list, ready to be published.
-pub struct List {
-    pub(crate) kind: KeyKind,
-    pub(crate) key_salt: KeySalt,
-    pub(crate) crowded: CrowdedSuffixes,
-    /// See [`EntrySum`].
-    pub(crate) entry_sum: u128,
-    /// It still has the repeats of keys other than domains.
-    spill: Spill,
-    /// Whether a partition has such repeats.
-    has_repeats: [bool; 256],
-    /// What each partition holds, without repeats.
-    loads: Vec<Load>,
-    /// The lengths of keys other than domains.
-    shortest_key: usize,
-    longest_key: usize,
-    shortest_value: usize,
-    longest_value: usize,
-    summary: ListSummary,
+struct WaitingHost {
+    name: Box<[u8]>,
+    forms: Forms,
+    position: u64,
+    value: Box<[u8]>,
+}
+
+/// The keys that a list must not have, whatever its sources say.
+///
+/// ```
+/// use silhouette_lists::{Allowlist, KeyKind};
+///
+/// let mut allowlist = Allowlist::new(KeyKind::Domain)?;
+/// allowlist.add(b"help.ads.example")?;
+/// let mut builder = allowlist.into_builder();
+/// builder.add(b"ads.example", b"")?;
+/// let list = builder.finish()?;
+/// assert!(list.vartime_find(b"www.ads.example")?.is_some());
+/// assert!(list.vartime_find(b"help.ads.example")?.is_none());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Debug)]
+pub struct Allowlist(pub(crate) ListBuilder);
+
+impl Allowlist {
+    /// Begins an empty allowlist.
+    ///
+    /// # Errors
+    /// If the system provides no randomness.
+    pub fn new(kind: KeyKind) -> Result<Self, getrandom::Error> {
+        ListBuilder::new(kind).map(Self)
+    }
+
+    /// Frees a key in any spelling, or a range of addresses. A domain frees only itself. A URL also frees what lies below it,
+    /// except for other entries. [Files](Self::read_file) have further rules.
+    pub fn add(&mut self, key: &[u8]) -> Result<(), InvalidKey> {
+        let builder = &mut self.0;
+        if builder.kind() == KeyKind::Ip {
+            builder.allow_range(range_of(key)?);
+        } else {
+            builder.add_exception(&builder.kind().normal_form(key)?, Exception::Name, Forms::ALLOWLIST);
+        }
+        Ok(())
+    }
+
+    /// Begins the list to which this applies.
+    pub fn into_builder(self) -> ListBuilder {
+        self.0
+    }
 }
 
 impl ListBuilder {
@@ -116,235 +103,206 @@ impl ListBuilder {
     /// # Errors
     /// If the system provides no randomness.
     pub fn new(kind: KeyKind) -> Result<Self, getrandom::Error> {
-        let mut key_salt = KeySalt([0; 32]);
-        getrandom::fill(&mut key_salt.0)?;
-        let list = List {
-            kind,
-            key_salt,
-            crowded: CrowdedSuffixes::default(),
-            entry_sum: 0,
-            spill: Spill::new(),
-            has_repeats: [false; 256],
-            loads: vec![Load::default(); 256],
-            shortest_key: usize::MAX,
-            longest_key: 0,
-            shortest_value: usize::MAX,
-            longest_value: 0,
-            summary: ListSummary::default(),
-        };
-        Ok(Self { list, added: 0, names: Names::new(), sum: EntrySum::default() })
-    }
-
-    /// Adds a key in any spelling. Its value may be empty. If a key is added again, it keeps its first value.
-    pub fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), AddError> {
-        let key = self.list.kind.normal_form(key)?;
-        Ok(self.add_normal(&key, value)?)
-    }
-
-    /// Adds a key that is in normal form.
-    pub(crate) fn add_normal(&mut self, key: &[u8], value: &[u8]) -> Result<(), SpillError> {
-        let Self { list, added, names, sum } = self;
-        if list.kind != KeyKind::Domain {
-            let hash = list.key_salt.hash(key);
-            list.push(Entry { group: hash, key: hash, position: *added, value })?;
-            list.shortest_key = list.shortest_key.min(key.len());
-            list.longest_key = list.longest_key.max(key.len());
-            sum.add(key, value);
-        } else if !key.contains(&b'.') && !is_address(key) {
-            list.summary.single_label.note(|| text(key));
-        } else {
-            match names.entry(key.into()) {
-                hash_map::Entry::Vacant(new) => _ = new.insert((*added, value.into())),
-                hash_map::Entry::Occupied(first) => {
-                    list.summary.repeated += 1;
-                    if *first.get().1 != *value {
-                        list.summary.conflicting.note(|| text(first.key()));
-                    }
-                }
-            }
-        }
-        *added += 1;
-        Ok(())
-    }
-
-    /// Drops repeated keys, and domains that lie below another entry. This reads all hashes once.
-    pub fn finish(mut self) -> Result<List, SpillError> {
-        if self.list.kind == KeyKind::Domain {
-            self.list.keep_broadest(&self.names, &mut self.sum)?;
-        } else {
-            self.list.count_repeats()?;
-        }
-        self.list.summary.entries = self.list.kept() + self.list.summary.covered.count;
-        self.list.entry_sum = self.sum.finish(self.list.has_repeats.contains(&true));
-        Ok(self.list)
-    }
-}
-
-impl List {
-    fn push(&mut self, entry: Entry<'_>) -> Result<(), SpillError> {
-        self.spill.push(entry)?;
-        self.loads[usize::from(entry.group.partition())].add(entry.value);
-        self.shortest_value = self.shortest_value.min(entry.value.len());
-        self.longest_value = self.longest_value.max(entry.value.len());
-        Ok(())
-    }
-
-    fn count_repeats(&mut self) -> Result<(), SpillError> {
-        for (number, load) in (0..=u8::MAX).zip(&mut self.loads) {
-            let partition = self.spill.read(number)?;
-            for (later, first) in partition.repeats() {
-                let [later, first] = [later, first].map(|offset| partition.entry_at(offset).0);
-                self.has_repeats[usize::from(number)] = true;
-                self.summary.repeated += 1;
-                load.entries -= 1;
-                load.value_bytes -= later.value.len() as u64;
-                if later.value != first.value {
-                    self.summary.conflicting.note(|| match later.value {
-                        [] => format!("a repeat of entry {}", first.position + 1),
-                        _ => format!("entry {}", later.position + 1),
-                    });
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn keep_broadest(&mut self, names: &Names, sum: &mut EntrySum) -> Result<(), SpillError> {
-        let mut in_order: Vec<_> =
-            names.iter().map(|(name, (position, value))| (*position, &**name, &**value)).collect();
-        in_order.sort_unstable_by_key(|(position, ..)| *position);
-        in_order.retain(|(_, name, value)| {
-            let Some((parent, (_, kept))) = parents(name).find_map(|parent| names.get_key_value(parent)) else {
-                return true;
-            };
-            let example = || format!("{} (by {})", text(name), text(parent));
-            self.summary.covered.note(example);
-            if **value != **kept {
-                self.summary.conflicting.note(example);
-            }
-            false
-        });
-        let names: Vec<_> = in_order.iter().map(|(_, name, _)| *name).collect();
-        let groups;
-        (self.crowded, groups) = loop {
-            match CrowdedSuffixes::find(&self.key_salt, &names) {
-                Some(found) => break found,
-                None => self.key_salt = KeySalt(blake3::derive_key("silhouette-lists v1 next salt", &self.key_salt.0)),
-            }
-        };
-        for ((position, name, value), group) in in_order.into_iter().zip(groups) {
-            self.push(Entry { group, key: self.key_salt.hash(name), position, value })?;
-            sum.add(name, value);
-        }
-        Ok(())
-    }
-
-    /// What these partitions hold together.
-    pub(crate) fn load_of(&self, partitions: RangeInclusive<u8>) -> Load {
-        partitions.map(|number| self.loads[usize::from(number)]).fold(Load::default(), |sum, load| Load {
-            entries: sum.entries + load.entries,
-            value_bytes: sum.value_bytes + load.value_bytes,
+        let mut salt = KeySalt([0; 32]);
+        getrandom::fill(&mut salt.0)?;
+        Ok(Self {
+            list: List::new(kind, salt),
+            added: 0,
+            rules: Rules::new(kind),
+            ranges: Ranges::default(),
+            waiting_hosts: Vec::new(),
+            sum: EntrySum::default(),
         })
-    }
-
-    /// Goes through the entries of these partitions, without repeats.
-    pub(crate) fn for_each(
-        &self,
-        partitions: RangeInclusive<u8>,
-        mut visit: impl FnMut(Entry<'_>),
-    ) -> Result<(), SpillError> {
-        for number in partitions {
-            let partition = self.spill.read(number)?;
-            let repeats = if self.has_repeats[usize::from(number)] { partition.repeats() } else { Vec::new() };
-            let mut repeats = repeats.into_iter().peekable();
-            for (offset, entry) in partition.entries() {
-                if repeats.next_if(|(repeat, _)| *repeat == offset).is_none() {
-                    visit(entry);
-                }
-            }
-        }
-        Ok(())
     }
 
     /// The kind of its keys.
     pub const fn kind(&self) -> KeyKind {
-        self.kind
+        self.list.kind()
     }
 
-    /// The number of entries that are published: all but the covered ones.
-    pub fn kept(&self) -> u64 {
-        self.load_of(0..=u8::MAX).entries
-    }
-
-    /// What became of the keys that were added.
+    /// What has become of the keys so far. Most of it is known only once the list is [finished](Self::finish).
     pub const fn summary(&self) -> &ListSummary {
-        &self.summary
+        self.list.summary()
     }
 
-    /// Whether any entry that is published has a value.
-    pub fn has_values(&self) -> bool {
-        self.load_of(0..=u8::MAX).value_bytes > 0
+    /// Says that the following entries come from one of several sources. The list is then refused if that source is empty, or
+    /// has halved since the list in service. Messages show its `name`. Its `identity`, such as a path, must be the same in every
+    /// publication, and is published only as a salted hash.
+    pub fn begin_source(&mut self, name: &str, identity: &str) {
+        let source = ListSource::new(name, identity, &self.list.sources);
+        self.list.sources.push(source);
     }
 
-    /// The lengths of the shortest and the longest value. The range is empty if the list is.
-    pub const fn value_lengths(&self) -> RangeInclusive<usize> {
-        self.shortest_value..=self.longest_value
+    /// Adds a key in any spelling, or a range of addresses. Its value may be empty. If a key is added again, it keeps its first
+    /// value.
+    pub fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), AddError> {
+        if self.kind() == KeyKind::Ip {
+            self.add_range(range_of(key)?, value);
+        } else {
+            self.add_normal(&self.kind().normal_form(key)?, Forms::PLAIN, value)?;
+        }
+        Ok(())
     }
 
-    /// The number of digits that all its hexadecimal keys have. A short list may lack other lengths by chance, so it has none.
-    pub(crate) fn hash_digits(&self) -> Option<usize> {
-        let is_uniform = self.kind == KeyKind::Hex && self.shortest_key == self.longest_key;
-        (is_uniform && self.summary.entries > MIN_CAPACITY).then_some(self.longest_key)
+    /// Adds a key that is in normal form, other than an address.
+    pub(crate) fn add_normal(&mut self, key: &[u8], forms: Forms, value: &[u8]) -> Result<(), SpillError> {
+        let position = self.count_entry();
+        match self.kind() {
+            KeyKind::Domain | KeyKind::Url if !key.iter().any(|byte| b"./".contains(byte)) && !is_address(key) => {
+                self.list.summary.single_label.note(|| text(key));
+            }
+            KeyKind::Domain | KeyKind::Url => self.rules.add_entry(key, forms, position, value, &mut self.list.summary),
+            KeyKind::Host if position < MAX_WAITING_HOSTS as u64 => {
+                self.waiting_hosts.push(WaitingHost { name: key.into(), forms, position, value: value.into() });
+            }
+            KeyKind::Host => {
+                // In their order, so that a repeated host keeps its first value.
+                self.hash_waiting_hosts()?;
+                self.hash_now(key, forms, position, value)?;
+            }
+            _ => self.hash_now(key, forms, position, value)?,
+        }
+        Ok(())
     }
 
-    /// Sentences about entries that readers will not find as they were added.
-    pub fn warnings(&self) -> Vec<String> {
-        let warn = |Tally { count, example }: &Tally, one: &str, several: &str| {
-            let example = example.as_ref()?;
-            Some(if *count == 1 {
-                format!("{one}: {example}")
-            } else {
-                format!("{count} {several}, such as {example}")
-            })
-        };
-        let single_label = warn(
-            &self.summary.single_label,
-            "an entry of one label was skipped, since it would cover a whole top-level domain",
-            "entries of one label were skipped, since each would cover a whole top-level domain",
-        );
-        let conflicting = warn(
-            &self.summary.conflicting,
-            "an entry's value is hidden by that of an earlier or broader entry",
-            "entries have a value that is hidden by that of an earlier or broader entry",
-        );
-        single_label.into_iter().chain(conflicting).collect()
+    pub(crate) fn add_range(&mut self, range: Range, value: &[u8]) {
+        let position = self.count_entry();
+        self.ranges.add(range, position, value);
     }
 
-    /// What a reader will find for a key. This goes through many entries, so it suits a few checks before publishing.
-    pub fn vartime_find(&self, key: &[u8]) -> Result<Option<Hit>, AddError> {
-        let key = self.kind.normal_form(key)?;
-        let partition = self.spill.read(group_of(self.kind, &self.key_salt, &self.crowded, &key).partition())?;
-        let find = |candidate: &[u8]| {
-            let key = self.key_salt.hash(candidate);
-            let (_, entry) = partition.entries().find(|(_, entry)| entry.key == key)?;
-            Some(Hit { entry: candidate.to_vec(), value: entry.value.to_vec() })
-        };
-        Ok(candidates(self.kind, &key).into_iter().find_map(find))
+    pub(crate) fn allow_range(&mut self, range: Range) {
+        self.ranges.allow(range);
+    }
+
+    pub(crate) fn add_exception(&mut self, key: &[u8], exception: Exception, forms: Forms) {
+        if self.kind() == KeyKind::Host && self.added > MAX_WAITING_HOSTS as u64 {
+            self.list.late_exceptions.note(|| text(key));
+        }
+        self.rules.add_exception(key, exception, forms);
+    }
+
+    /// Whether the exceptions so far free an entry for a host or URL in normal form.
+    pub(crate) fn frees(&self, key: &[u8], forms: Forms) -> bool {
+        self.rules.frees(key, forms)
+    }
+
+    /// Returns the entry's position.
+    fn count_entry(&mut self) -> u64 {
+        if let Some(source) = self.list.sources.last_mut() {
+            source.entries += 1;
+        }
+        self.added += 1;
+        self.added - 1
+    }
+
+    /// Adds an entry that covers only itself, unless it is freed.
+    fn hash_now(&mut self, key: &[u8], forms: Forms, position: u64, value: &[u8]) -> Result<(), SpillError> {
+        if self.rules.frees(key, forms) {
+            self.list.summary.freed.note(|| text(key));
+            return Ok(());
+        }
+        self.sum.add(key, value);
+        self.list.push_key(key, position, value)
+    }
+
+    fn hash_waiting_hosts(&mut self) -> Result<(), SpillError> {
+        for WaitingHost { name, forms, position, value } in mem::take(&mut self.waiting_hosts) {
+            self.hash_now(&name, forms, position, &value)?;
+        }
+        Ok(())
+    }
+
+    /// Drops repeated and freed keys, and those that lie below another entry. This reads all hashes once.
+    pub fn finish(mut self) -> Result<List, SpillError> {
+        self.hash_waiting_hosts()?;
+        let Self { mut list, rules, mut ranges, mut sum, .. } = self;
+        match list.kind() {
+            KeyKind::Text | KeyKind::Hex | KeyKind::Host => list.drop_repeats()?,
+            KeyKind::Domain | KeyKind::Url => {
+                let slots = rules.slots(&mut list.summary);
+                list.place(&slots, &mut sum)?;
+                list.summary.entries = list.kept() + list.summary.covered.count;
+            }
+            KeyKind::Ip => {
+                let prefixes = ranges.prefixes(&mut list.summary);
+                let slots = prefixes.iter().map(|(node, position, value)| Slot {
+                    node,
+                    within: None,
+                    entry: Some((*position, *value)),
+                });
+                list.place(&slots.collect::<Vec<_>>(), &mut sum)?;
+            }
+        }
+        list.entry_sum = sum.finish(list.summary.repeated > 0);
+        Ok(list)
     }
 }
 
-fn text(name: &[u8]) -> String {
-    String::from_utf8_lossy(name).into_owned()
+impl List {
+    /// Finds the groups of the entries and holes of a tree, and hashes them.
+    fn place(&mut self, slots: &[Slot<'_>], sum: &mut EntrySum) -> Result<(), SpillError> {
+        let kind = self.kind();
+        let (outermost, nested): (Vec<_>, Vec<_>) = slots.iter().partition(|slot| slot.within.is_none());
+        let nodes: Vec<_> = outermost.iter().map(|slot| slot.node).collect();
+        let groups;
+        (self.index.crowded, groups) = loop {
+            match CrowdedBranches::find(kind, &self.index.salt, &nodes) {
+                Some(found) => break found,
+                None => {
+                    self.index.salt = KeySalt(blake3::derive_key("silhouette-lists v1 next salt", &self.index.salt.0));
+                }
+            }
+        };
+        let nested_groups: Vec<_> = nested.iter().map(|slot| (*slot, self.index.group_of(slot.node))).collect();
+        for (slot, group) in groups.into_iter().map(|(index, group)| (outermost[index], group)).chain(nested_groups) {
+            match slot.entry {
+                Some((position, value)) => {
+                    self.push_entry(Entry { group, key: self.index.entry_hash(group, slot.node), position, value })?;
+                }
+                None => self.push_hole(group, self.index.hole_hash(slot.node))?,
+            }
+        }
+        for slot in slots {
+            match slot.entry {
+                Some((_, value)) => {
+                    sum.add(slot.node, value);
+                    self.kept += 1;
+                    if kind != KeyKind::Ip && is_public_suffix(slot.node) {
+                        self.summary.public_suffixes.note(|| text(slot.node));
+                    }
+                }
+                None => sum.add(&[HOLE, slot.node].concat(), b""),
+            }
+            slot.note_hole(kind, &mut self.summary.holes);
+        }
+        self.most_nested = most_nested(&nested);
+        Ok(())
+    }
+}
+
+/// The entry that has the most slots within it, if they are many.
+fn most_nested(nested: &[&Slot<'_>]) -> Option<(usize, String)> {
+    let mut counts = HashMap::<_, usize>::new();
+    for within in nested.iter().filter_map(|slot| slot.within) {
+        *counts.entry(within).or_default() += 1;
+    }
+    let (count, entry) = counts.into_iter().map(|(entry, count)| (count, entry)).max()?;
+    (count > NOTABLE_NESTED_SLOTS).then(|| (count, text(entry)))
+}
+
+/// A range, or a single address in any form that a reader may give.
+pub(crate) fn range_of(typed: &[u8]) -> Result<Range, InvalidKey> {
+    let typed = str::from_utf8(typed).map_or("", str::trim);
+    // Of a range with a mistake, a parser of URLs would keep the first address.
+    let as_key = || {
+        let address = KeyKind::Ip.normal_form(typed.as_bytes()).ok()?;
+        Range::parse(str::from_utf8(&address).ok()?).filter(|_| typed.contains("://") || !typed.contains('/'))
+    };
+    Range::parse(typed).or_else(as_key).ok_or(InvalidKey::not_a_range())
 }
 
 impl fmt::Debug for ListBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ListBuilder").field("kind", &self.list.kind).finish_non_exhaustive()
-    }
-}
-
-impl fmt::Debug for List {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("List").field("kind", &self.kind).finish_non_exhaustive()
+        f.debug_struct("ListBuilder").field("kind", &self.kind()).finish_non_exhaustive()
     }
 }

@@ -49,7 +49,7 @@ impl List {
     pub(crate) fn entries_digest(&self, salt: &KeySalt, key: Option<&SigningKey>) -> Digest {
         let secret = key.map(SigningKey::digest_key).unwrap_or_default();
         let mut hasher = Hasher::new_keyed(&secret);
-        hasher.update(&salt.0).update(&self.entry_sum.to_le_bytes()).update(self.kind.as_str().as_bytes());
+        hasher.update(&salt.0).update(&self.entry_sum.to_le_bytes()).update(self.kind().as_str().as_bytes());
         hasher.finalize().into()
     }
 
@@ -58,7 +58,7 @@ impl List {
     pub fn unchanged_since(&self, earlier: &Manifest, key: Option<&SigningKey>) -> Option<u64> {
         // The publisher signs this time, so it must not come from a manifest that a node has made up.
         let has_same_signer = earlier.signature().map(|signature| signature.signer) == key.map(SigningKey::public_key);
-        let has_same_entries = earlier.entries_digest == self.entries_digest(&earlier.key_salt, key)[..];
+        let has_same_entries = earlier.entries_digest == self.entries_digest(&earlier.index.salt, key)[..];
         earlier.changed_ms().filter(|_| has_same_signer && has_same_entries)
     }
 }

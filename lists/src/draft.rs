@@ -111,22 +111,24 @@ impl ListPlan {
         let (signed_ms, expires_ms) = signing.map_or((0, 0), |signing| (signing.signed_ms, signing.expires_ms));
         let manifest = v1::Manifest {
             format: FORMAT,
-            key_kind: list.kind.to_wire().into(),
+            key_kind: list.kind().to_wire().into(),
             value_type: value_type.into(),
             entries: round_up(entries),
             signed_ms,
             expires_ms,
-            key_salt: Bytes::copy_from_slice(&list.key_salt.0),
+            key_salt: Bytes::copy_from_slice(&list.index.salt.0),
             fingerprint_bytes: self.planner.fingerprint_bytes as u32,
-            crowded_suffixes: Bytes::copy_from_slice(list.crowded.as_bytes()),
+            crowded_suffixes: list.index.crowded.to_bytes().into(),
             parts,
-            entries_digest: Bytes::copy_from_slice(&list.entries_digest(&list.key_salt, key)),
+            entries_digest: Bytes::copy_from_slice(&list.entries_digest(&list.index.salt, key)),
             changed_ms,
             rough_entries: match entries {
                 10..=MIN_CAPACITY => (entries - entries % 10_u64.pow(entries.ilog10())) as u32,
                 _ => 0,
             },
             hash_digits: list.hash_digits().and_then(|digits| digits.try_into().ok()).unwrap_or(0),
+            has_holes: list.index.has_holes,
+            sources: list.recorded_sources(key),
         };
         envelope(manifest.encode_to_vec(), key)
     }

@@ -5,9 +5,11 @@
 //!
 //! A file is read once, as a stream. Its first two megabytes decide its form.
 
+mod adblock;
+mod dns;
 mod entries;
 mod error;
-mod exceptions;
+mod finding;
 mod form;
 mod json;
 mod line;
@@ -16,15 +18,16 @@ mod table;
 
 use std::io::{self, Read};
 
-use entries::{Entries, Source};
+use entries::{Entries, Form, ParseValue, Role};
 pub use error::FileError;
+use finding::Source;
 pub use form::{is_html, suggest_flags};
 pub use silhouette_text::ReadProgress;
 use silhouette_text::{InvalidBytes, TextReader, first_line};
 use table::Table;
 pub use table::{Columns, KeyColumn, read_key_column, wrong_column_warning};
 
-use crate::{KeyKind, List, Tally};
+use crate::{Allowlist, KeyKind, List, ListBuilder, Tally};
 
 /// A list, and how it was read from its file.
 #[derive(Debug)]
@@ -33,7 +36,7 @@ pub struct ListFile {
     pub list: List,
     /// The entries that the file has, including repeated and covered ones.
     pub read: Tally,
-    /// The lines that gave no entry, apart from blank lines and comments.
+    /// The lines that gave neither an entry nor an exception, apart from blank lines and comments.
     pub skipped: Tally,
     /// What may not be intended, including [`List::warnings`].
     pub warnings: Vec<String>,
@@ -42,21 +45,73 @@ pub struct ListFile {
 impl ListFile {
     /// Lines for people: how many entries were read, skipped and covered by others, with an example of each.
     pub fn summary(&self) -> Vec<String> {
-        let line = |what: &str, tally: &Tally, one: &str, many: &str| match (tally.count, &tally.example) {
-            (1, Some(example)) => format!("{what}: 1 {one}, {example}"),
-            (count, Some(example)) => format!("{what}: {count} {many}, such as {example}"),
-            (count, None) => format!("{what}: {count} {many}"),
-        };
-        let summary = self.list.summary();
-        let mut lines =
-            vec![line("read", &self.read, "entry", "entries"), line("skipped", &self.skipped, "line", "lines")];
-        if self.list.kind() == KeyKind::Domain {
-            lines.push(line("covered by others", &summary.covered, "entry", "entries"));
-        }
-        if summary.repeated > 0 {
-            lines.push(format!("repeated: {} of the entries that were read", summary.repeated));
-        }
-        lines
+        let file = FileSummary { read: self.read.clone(), skipped: self.skipped.clone(), ..FileSummary::default() };
+        [file.lines(), self.list.summary_lines()].concat()
+    }
+}
+
+/// How one source or allowlist was read.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FileSummary {
+    /// The entries that the file has, including repeated and covered ones.
+    pub read: Tally,
+    /// The exceptions of a source.
+    pub exceptions: Tally,
+    /// The lines that gave neither, apart from blank lines and comments.
+    pub skipped: Tally,
+    /// What may not be intended.
+    pub warnings: Vec<String>,
+}
+
+impl FileSummary {
+    /// Lines for people: how many entries were read and how many lines skipped, with an example of each.
+    pub fn lines(&self) -> Vec<String> {
+        let exceptions = (self.exceptions.count > 0).then(|| self.exceptions.line("exceptions", "rule", "rules"));
+        let lines = [Some(self.read.line("read", "entry", "entries")), exceptions];
+        lines.into_iter().flatten().chain([self.skipped.line("skipped", "line", "lines")]).collect()
+    }
+}
+
+impl ListBuilder {
+    /// Adds the entries and exceptions of a file, whose form is recognised on its own. See [`read_file_with_progress`] for the
+    /// arguments. An error ends the builder, so that a list never lacks a part of a source.
+    ///
+    /// ```
+    /// use silhouette_lists::{KeyKind, ListBuilder};
+    ///
+    /// let mut builder = ListBuilder::new(KeyKind::Domain)?;
+    /// for (name, content) in [("hosts.txt", "0.0.0.0 a.example\n"), ("rules.txt", "||b.example^\n")] {
+    ///     builder.begin_source(name, name);
+    ///     (builder, _) = builder.read_file(content.as_bytes(), None, |value| Ok(value.into()), |_| Ok(()))?;
+    /// }
+    /// assert_eq!(builder.finish()?.kept(), 2);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn read_file(
+        mut self,
+        content: impl Read,
+        columns: Option<&Columns>,
+        parse_value: impl Fn(&str) -> Result<Vec<u8>, String>,
+        on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
+    ) -> Result<(Self, FileSummary), FileError> {
+        let summary = read(content, columns, Entries::new(&mut self, Role::Source, &parse_value), on_progress)?;
+        Ok((self, summary))
+    }
+}
+
+impl Allowlist {
+    /// Frees the keys of a file, which may have any form that a source has. A plain name frees only itself. `@@||name^` and
+    /// `*.name` also free all names below it, and `||name^$badfilter` cancels the entry for exactly that name.
+    pub fn read_file(
+        mut self,
+        content: impl Read,
+        columns: Option<&Columns>,
+        on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
+    ) -> Result<(Self, FileSummary), FileError> {
+        let ignore_value: ParseValue<'_> = &|_| Ok(Vec::new());
+        let summary = read(content, columns, Entries::new(&mut self.0, Role::Allowlist, ignore_value), on_progress)?;
+        Ok((self, summary))
     }
 }
 
@@ -97,31 +152,47 @@ pub fn read_file_with_progress(
     parse_value: impl Fn(&str) -> Result<Vec<u8>, String>,
     on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
 ) -> Result<ListFile, FileError> {
+    let builder = ListBuilder::new(kind).map_err(FileError::Random)?;
+    let (builder, FileSummary { read, skipped, mut warnings, .. }) =
+        builder.read_file(content, columns, parse_value, on_progress)?;
+    let list = builder.finish()?;
+    warnings.extend(list.warnings());
+    Ok(ListFile { list, read, skipped, warnings })
+}
+
+fn read(
+    content: impl Read,
+    columns: Option<&Columns>,
+    mut entries: Entries<'_>,
+    on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
+) -> Result<FileSummary, FileError> {
+    let kind = entries.kind;
     // Old lists have comments in Latin-1. A host or hash with a replaced character is invalid, and is counted.
     let needs_every_byte = kind == KeyKind::Text || columns.is_some_and(Columns::has_value);
     let invalid_bytes = if needs_every_byte { InvalidBytes::Refuse } else { InvalidBytes::Replace };
     let mut text = TextReader::new(content, invalid_bytes, on_progress)?;
     let beginning = text.peek()?.to_owned();
-    form::refuse_documents(&beginning)?;
-    let mut entries = Entries::new(kind, &parse_value)?;
+    form::refuse_documents(&beginning).map_err(|error| match error {
+        FileError::JsonObjects => json::key_field(&beginning, kind).map_or(error, FileError::JsonField),
+        error => error,
+    })?;
     match (json::is_array(&beginning, text.has_read_all()), columns) {
         (true, Some(_)) => return Err(FileError::JsonColumn),
         (true, None) => json::read(&mut text, &mut entries)?,
         (false, Some(columns)) => Table::detect(&beginning, kind).read(&mut text, columns, &mut entries)?,
-        (false, None) => return read_lines(&beginning, &mut text, kind, entries),
+        (false, None) => return read_lines(&beginning, &mut text, entries),
     }
     entries.finish()
 }
 
 /// Reads a file that should have an entry or a rule in each line.
-fn read_lines(
-    beginning: &str,
-    text: &mut TextReader<'_>,
-    kind: KeyKind,
-    mut entries: Entries<'_>,
-) -> Result<ListFile, FileError> {
-    entries.is_adblock = kind.has_hosts() && line::is_adblock(silhouette_text::lines(beginning));
-    let table = Some(Table::detect(beginning, kind)).filter(|table| !entries.is_adblock && table.has_columns());
+fn read_lines(beginning: &str, text: &mut TextReader<'_>, mut entries: Entries<'_>) -> Result<FileSummary, FileError> {
+    let kind = entries.kind;
+    if kind.has_hosts() {
+        entries.form = Form::of(beginning, kind);
+    }
+    let has_rules = entries.form.dialect.is_adblock || entries.form.zone.is_some();
+    let table = Some(Table::detect(beginning, kind)).filter(|table| !has_rules && table.has_columns());
     if kind == KeyKind::Text {
         entries.warn(form::text_warning(beginning, table.as_ref()));
     } else if let Some(table) = table.as_ref().filter(|table| table.is_certain()) {
@@ -135,6 +206,9 @@ fn read_lines(
         (FileError::MostlyInvalid { .. }, Some(table)) if table.key_column().is_some() => {
             FileError::NeedsColumn(table.describe())
         }
+        // Ranges in columns of their own need more than another kind.
+        (FileError::Ranges { .. }, Some(table)) if table.has_ranges() => FileError::NeedsColumn(table.describe()),
+        (error @ FileError::MostlyInvalid { .. }, _) => form::other_kind(beginning, kind).unwrap_or(error),
         (error, _) => error,
     })
 }

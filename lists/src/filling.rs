@@ -7,10 +7,11 @@ use memmap2::MmapMut;
 use crate::{
     FillError, List, ListPlan, PartDraft, PartSize,
     bucket::{Layout, Part, bucket_key},
-    builder::Load,
     hash::{PartSalt, xor},
+    list::Load,
     merkle::Tree,
-    plan::{PartPlan, partitions_of},
+    plan::PartPlan,
+    sizing::partitions_of,
     spill::Entry,
 };
 
@@ -58,7 +59,7 @@ impl ListPlan {
             if let Some(contents) = try_fill(&self.planner.list, partitions.clone(), &plan)? {
                 break contents;
             }
-            plan = self.planner.plan_part(partitions.clone())?.ok_or_else(|| self.planner.too_large())?;
+            plan = self.planner.salt_again(&partitions, plan.layout)?;
         };
         let PartPlan { salt, layout } = plan;
         let tree = Tree::new(&salt, contents.chunks_exact(layout.content_bytes() as usize));
@@ -146,9 +147,18 @@ mod tests {
     }
 
     #[test]
+    fn a_part_keeps_the_common_layout_if_another_salt_fits_it() {
+        let plan = plan(5, b"value");
+        let layout = Layout { buckets: 4, slots: 60, value_bytes: 300, ..plan.parts[0].layout };
+        assert_eq!(plan.planner.salt_again(&(0..=u8::MAX), layout).unwrap().layout, layout);
+        let grown = plan.planner.salt_again(&(0..=u8::MAX), Layout { value_bytes: 100, ..layout }).unwrap().layout;
+        assert!(grown.buckets == 4 && grown.value_bytes >= 125, "{grown:?}");
+    }
+
+    #[test]
     fn equal_fingerprints_need_a_new_salt_only_if_there_are_values() {
         for (value, is_usable) in [(&b""[..], true), (b"value", false)] {
-            let ListPlan { planner, mut parts } = plan(5, value);
+            let ListPlan { planner, mut parts, .. } = plan(5, value);
             // Among 300 fingerprints of one byte, some are equal.
             parts[0].layout = Layout { fingerprint_bytes: 1, slots: 300, ..parts[0].layout };
             assert_eq!(try_fill(&planner.list, 0..=u8::MAX, &parts[0]).unwrap().is_some(), is_usable);

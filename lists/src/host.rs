@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use crate::punycode;
 
 /// The longest name and the longest label in the DNS (RFC 1035), in bytes.
-const MAX_NAME_BYTES: usize = 253;
+pub(crate) const MAX_NAME_BYTES: usize = 253;
 const MAX_LABEL_BYTES: usize = 63;
 
 /// After these schemes, browsers accept any number of slashes and backslashes before the host.
@@ -17,7 +17,7 @@ const SPECIAL_SCHEMES: [&str; 5] = ["http", "https", "ws", "wss", "ftp"];
 const WEB_SCHEMES: [&str; 4] = ["http", "https", "hxxp", "hxxps"];
 /// Reports write these for a dot, for the same reason. Parsers refuse the forms with other brackets.
 const DEFANGED_DOTS: [&str; 2] = ["(.)", "(dot)"];
-const SLASHES: [char; 2] = ['/', '\\'];
+pub(crate) const SLASHES: [char; 2] = ['/', '\\'];
 
 /// The normal form of a name or URL. `host_of` is the parser of URLs.
 pub(crate) fn normal_host(typed: &str, host_of: impl FnOnce(&str) -> Option<String>) -> Option<String> {
@@ -52,7 +52,7 @@ pub(crate) fn is_address(host: &[u8]) -> bool {
 }
 
 /// Gives a name or URL the scheme `http`. With a scheme that it does not know, a parser would leave the host as it is.
-fn as_http_url(typed: &str) -> Option<String> {
+pub(crate) fn as_http_url(typed: &str) -> Option<String> {
     // A parser drops tabs and line ends, which would join two names into one that is not listed.
     if typed.contains(['\t', '\r', '\n']) {
         return None;
@@ -83,9 +83,14 @@ fn is_label(label: &str, is_in_url: bool) -> bool {
 }
 
 /// Divides an `http` URL after its host and port.
-fn split_after_authority(url: &str) -> (&str, &str) {
+pub(crate) fn split_after_authority(url: &str) -> (&str, &str) {
     let rest = url.strip_prefix("http:").unwrap_or(url).trim_start_matches(SLASHES);
     rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()))
+}
+
+/// The host and port of an `http` URL, as they were typed.
+pub(crate) fn typed_host(url: &str) -> &str {
+    split_after_authority(url).0.rsplit('@').next().unwrap_or_default()
 }
 
 /// Whether the parser has taken a scheme for the host, as in `https://https://a.example` and `https//a.example`.

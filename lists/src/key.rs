@@ -5,7 +5,7 @@ use std::{borrow::Cow, fmt, str::FromStr};
 use silhouette_proto::v1;
 use thiserror::Error;
 
-use crate::host::normal_host;
+use crate::{address::normal_address, host::normal_host, index::MAX_PREFIXES, page::normal_url};
 
 /// What the keys of a hashed list are. It decides which spellings mean the same key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -19,6 +19,11 @@ pub enum KeyKind {
     Host,
     /// Like [`KeyKind::Host`], but an entry also matches all names below it.
     Domain,
+    /// A URL without its scheme, user, port, fragment and `www.`. An entry also matches the paths and parameters below it, and
+    /// an entry without a path also all names below it.
+    Url,
+    /// An IP address, also as the host of a URL. Entries are addresses and ranges of them.
+    Ip,
 }
 
 /// A key has no normal form, or is a hash of another length than a list's entries. The error does not contain the key.
@@ -31,16 +36,25 @@ enum Problem {
     #[error("{}", match .0 {
         KeyKind::Text => "empty",
         KeyKind::Hex => "not a string of hexadecimal digits",
-        KeyKind::Host | KeyKind::Domain => "not a valid host name, IP address or URL",
+        KeyKind::Host | KeyKind::Domain | KeyKind::Url => "not a valid host name, IP address or URL",
+        KeyKind::Ip => "not an IP address, or a URL with one",
     })]
     NoNormalForm(KeyKind),
     #[error("not a hash of {0} hexadecimal digits like the list's entries")]
     WrongLength(usize),
+    #[cfg(feature = "native")]
+    #[error("not an IP address, or a range such as 192.0.2.0/24 or 192.0.2.1-192.0.2.9")]
+    NotARange,
 }
 
 impl InvalidKey {
     pub(crate) const fn wrong_length(expected_digits: usize) -> Self {
         Self(Problem::WrongLength(expected_digits))
+    }
+
+    #[cfg(feature = "native")]
+    pub(crate) const fn not_a_range() -> Self {
+        Self(Problem::NotARange)
     }
 
     /// Whether the key is hexadecimal, but has another length than all entries of the list.
@@ -51,12 +65,12 @@ impl InvalidKey {
 
 /// A word names no [`KeyKind`].
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{0:?} is not a kind of key; the kinds are domain, host, hex and text")]
+#[error("{0:?} is not a kind of key; the kinds are domain, host, hex, text, url and ip")]
 pub struct UnknownKeyKind(String);
 
 impl KeyKind {
     /// All kinds.
-    pub const ALL: [Self; 4] = [Self::Domain, Self::Host, Self::Hex, Self::Text];
+    pub const ALL: [Self; 6] = [Self::Domain, Self::Host, Self::Hex, Self::Text, Self::Url, Self::Ip];
 
     /// The kind's name, as `--keys` takes it.
     pub const fn as_str(self) -> &'static str {
@@ -65,12 +79,19 @@ impl KeyKind {
             Self::Hex => "hex",
             Self::Host => "host",
             Self::Domain => "domain",
+            Self::Url => "url",
+            Self::Ip => "ip",
         }
     }
 
-    /// Whether keys are host names or IP addresses.
+    /// Whether keys are host names or IP addresses, perhaps with a path.
     pub const fn has_hosts(self) -> bool {
-        matches!(self, Self::Host | Self::Domain)
+        matches!(self, Self::Host | Self::Domain | Self::Url)
+    }
+
+    /// How many chances of a false hit the stated rate counts. For names and URLs, whose depth varies, it applies to each step.
+    pub(crate) const fn chances(self) -> f64 {
+        if matches!(self, Self::Ip) { MAX_PREFIXES as f64 } else { 1.0 }
     }
 
     /// The normal form of a key as somebody has typed it.
@@ -79,8 +100,10 @@ impl KeyKind {
         let parse = |url: &str| Some(url::Url::parse(url).ok()?.host_str()?.to_owned());
         // Chromium opens ASCII names with invalid Punycode, such as `xn--a.example`. To accept them too, hide the prefix.
         let parse_leniently = |url: &str| {
-            let hidden =
-                (url.is_ascii() && !url.contains("-~")).then(|| url.to_ascii_lowercase().replace("xn--", "xn-~"))?;
+            let host = crate::host::typed_host(url);
+            let is_ascii =
+                percent_encoding::percent_decode_str(host).all(|byte| byte.is_ascii()) && !host.contains("-~");
+            let hidden = is_ascii.then(|| format!("http://{}/", host.to_ascii_lowercase().replace("xn--", "xn-~")))?;
             Some(parse(&hidden)?.replace("xn-~", "xn--"))
         };
         self.normal_form_with(typed, |url| parse(url).or_else(|| parse_leniently(url)))
@@ -99,6 +122,8 @@ impl KeyKind {
             Self::Text => Some(Cow::Borrowed(typed)),
             Self::Hex => trimmed().and_then(hex_digits).map(|digits| Cow::Owned(digits.to_ascii_lowercase())),
             Self::Host | Self::Domain => trimmed().and_then(|typed| normal_host(typed, host_of)).map(owned),
+            Self::Url => trimmed().and_then(|typed| normal_url(typed, host_of)).map(owned),
+            Self::Ip => trimmed().and_then(|typed| normal_address(typed, host_of)).map(owned),
         };
         normal.filter(|key| !key.is_empty()).ok_or(InvalidKey(Problem::NoNormalForm(self)))
     }
@@ -109,6 +134,8 @@ impl KeyKind {
             Self::Hex => v1::KeyKind::Hex,
             Self::Host => v1::KeyKind::Host,
             Self::Domain => v1::KeyKind::Domain,
+            Self::Url => v1::KeyKind::Url,
+            Self::Ip => v1::KeyKind::Ip,
         }
     }
 }

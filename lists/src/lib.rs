@@ -9,7 +9,7 @@
 //! # Invariants
 //! - Publishers and readers bring a key into the same [normal form](KeyKind::normal_form_with). A key that has none is
 //!   [invalid](Verdict::Invalid), never "not listed".
-//! - A key takes one query in every part, also if it is a domain with many parents, or invalid.
+//! - A key takes one bucket of every part, also if it is a URL of any depth, or invalid.
 //! - A verdict comes only from a bucket that matches the manifest's root. The buckets of dummies are checked too.
 //! - A reader with public keys accepts only a list that one of them has signed for this series, and that has not expired.
 //! - Which list is read depends on no key, and on no description from an earlier lookup ([`ListChoice`]).
@@ -31,18 +31,22 @@
 
 #![warn(missing_docs)]
 
+mod address;
 mod bucket;
 mod choice;
-mod domain;
+mod crowded;
 mod error;
 mod hash;
 mod host;
+mod index;
 mod key;
 mod manifest;
 mod merkle;
+mod page;
 mod punycode;
 mod search;
 mod signature;
+mod steps;
 mod verdict;
 
 #[cfg(feature = "native")]
@@ -56,33 +60,55 @@ mod file;
 #[cfg(feature = "native")]
 mod filling;
 #[cfg(feature = "native")]
+mod list;
+#[cfg(feature = "native")]
 mod plan;
 #[cfg(feature = "native")]
+mod public_suffix;
+#[cfg(feature = "native")]
+mod ranges;
+#[cfg(feature = "native")]
+mod rules;
+#[cfg(feature = "native")]
+mod sizing;
+#[cfg(feature = "native")]
+mod sources;
+#[cfg(feature = "native")]
 mod spill;
+#[cfg(feature = "native")]
+mod summary;
 
 #[cfg(feature = "native")]
-pub use builder::{AddError, List, ListBuilder, ListSummary, Tally};
+pub use builder::{AddError, Allowlist, ListBuilder};
 pub use choice::{ChoiceStep, ChosenList, KnownList, ListChoice, list_number};
 #[cfg(feature = "native")]
 pub use draft::{PartDraft, Signing};
 pub use error::ListError;
 #[cfg(feature = "native")]
 pub use file::{
-    Columns, FileError, KeyColumn, ListFile, ReadProgress, is_html, read_file, read_file_with_progress,
+    Columns, FileError, FileSummary, KeyColumn, ListFile, ReadProgress, is_html, read_file, read_file_with_progress,
     read_key_column, suggest_flags, wrong_column_warning,
 };
 #[cfg(feature = "native")]
 pub use filling::Buckets;
 pub use key::{InvalidKey, KeyKind, UnknownKeyKind};
+#[cfg(feature = "native")]
+pub use list::List;
 pub use manifest::{FINGERPRINT_BYTES, Manifest};
 #[cfg(feature = "native")]
-pub use plan::{DEFAULT_FINGERPRINT_BYTES, FillError, ListPlan, PartSize, RoundLimits};
+pub use plan::{DEFAULT_FINGERPRINT_BYTES, FillError, ListPlan};
 pub use search::Search;
 #[cfg(feature = "native")]
 pub use signature::SigningKey;
 pub use signature::{KeyError, PublicKey, Signature};
 #[cfg(feature = "native")]
+pub use sizing::{CheaperLimit, ListCost, PartQueries, PartSize, RoundLimits};
+#[cfg(feature = "native")]
+pub use sources::SourceSize;
+#[cfg(feature = "native")]
 pub use spill::SpillError;
+#[cfg(feature = "native")]
+pub use summary::{ListSummary, Tally};
 pub use verdict::{Hit, Verdict};
 
 #[cfg(test)]

@@ -4,15 +4,16 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use prost::Message as _;
-use silhouette_lookup::{Description, Inconsistency};
+use silhouette_lookup::{Description, Inconsistency, QueryTarget};
 use silhouette_pir::okvs::ValueLayout;
 use silhouette_proto::{MAX_LIST_PARTS, MAX_MANIFEST_BYTES, v1};
 
 use crate::{
     KeyKind, ListError, PublicKey, Signature,
     bucket::{Layout, Part},
-    domain::CrowdedSuffixes,
+    crowded::CrowdedBranches,
     hash::{KeySalt, MAX_FINGERPRINT_BYTES, PartSalt},
+    index::Index,
 };
 
 /// The version of the format that this release reads and writes.
@@ -25,7 +26,6 @@ pub const FINGERPRINT_BYTES: RangeInclusive<usize> = 5..=MAX_FINGERPRINT_BYTES;
 #[derive(Debug, Clone)]
 pub struct Manifest {
     envelope: Bytes,
-    key_kind: KeyKind,
     value_type: v1::ValueType,
     entries: u64,
     rough_entries: u32,
@@ -33,15 +33,17 @@ pub struct Manifest {
     changed_ms: u64,
     #[cfg(feature = "native")]
     pub(crate) entries_digest: Bytes,
+    #[cfg(feature = "native")]
+    pub(crate) sources: Vec<v1::SourceSize>,
     signature: Option<Signature>,
     /// The id of the last part, which carries the manifest.
     round_id: String,
     /// The description of each part's round.
     shapes: Vec<v1::Shape>,
-    pub(crate) key_salt: KeySalt,
-    pub(crate) crowded: CrowdedSuffixes,
+    pub(crate) index: Index,
     /// At least one.
     pub(crate) parts: Vec<Part>,
+    shares_queries: bool,
 }
 
 impl Manifest {
@@ -55,13 +57,23 @@ impl Manifest {
         let (FORMAT, [.., last]) = (manifest.format, &manifest.parts[..]) else {
             return Err(invalid("it has no format or no part").into());
         };
-        let key_kind = KeyKind::ALL.into_iter().find(|kind| kind.to_wire() == manifest.key_kind());
+        let kind = KeyKind::ALL.into_iter().find(|kind| kind.to_wire() == manifest.key_kind());
         let v1::Manifest { signed_ms, expires_ms, .. } = manifest;
         let parts = manifest.parts.iter().map(|part| read_part(part, manifest.fingerprint_bytes));
-        let (parts, shapes) = parts.collect::<Result<_, _>>()?;
+        let (parts, descriptions): (Vec<Part>, _) = parts.collect::<Result<_, _>>()?;
+        let shapes = manifest.parts.iter().map(|part| part.shape.clone().unwrap_or_default()).collect();
+        // A bucket that some part lacks would make lookups fail for the keys of the other parts.
+        let has_equal_buckets = parts.iter().all(|part| part.layout.buckets == parts[0].layout.buckets);
+        let shares_queries = parts.len() > 1 && has_equal_buckets && QueryTarget::new(descriptions).is_some();
+        let index = Index {
+            kind: kind.ok_or(ListError::NewerFormat)?,
+            salt: KeySalt(read_hash(&manifest.key_salt)?),
+            crowded: CrowdedBranches::from_bytes(&manifest.crowded_suffixes)
+                .ok_or_else(|| invalid("its crowded suffixes are malformed"))?,
+            has_holes: manifest.has_holes,
+        };
         Ok(Self {
             envelope,
-            key_kind: key_kind.ok_or(ListError::NewerFormat)?,
             value_type: manifest.value_type(),
             entries: manifest.entries,
             rough_entries: manifest.rough_entries,
@@ -69,19 +81,20 @@ impl Manifest {
             changed_ms: manifest.changed_ms,
             #[cfg(feature = "native")]
             entries_digest: manifest.entries_digest.clone(),
+            #[cfg(feature = "native")]
+            sources: manifest.sources.clone(),
             signature: signer.map(|signer| Signature { signer, signed_ms, expires_ms }),
             round_id: last.round_id.clone(),
             shapes,
-            key_salt: KeySalt(read_hash(&manifest.key_salt)?),
-            crowded: CrowdedSuffixes::from_bytes(&manifest.crowded_suffixes)
-                .ok_or_else(|| invalid("its crowded suffixes are malformed"))?,
+            index,
             parts,
+            shares_queries,
         })
     }
 
     /// The kind of the list's keys.
     pub const fn key_kind(&self) -> KeyKind {
-        self.key_kind
+        self.index.kind
     }
 
     /// The type of its values.
@@ -101,7 +114,7 @@ impl Manifest {
 
     /// If it has more than 1,024 hexadecimal entries, all of one length: their number of digits. Silhouette 0.5 does not record it.
     pub fn hash_digits(&self) -> Option<usize> {
-        (self.key_kind == KeyKind::Hex && self.hash_digits > 0).then_some(self.hash_digits as usize)
+        (self.key_kind() == KeyKind::Hex && self.hash_digits > 0).then_some(self.hash_digits as usize)
     }
 
     /// When the entries of its series last changed, in milliseconds since 1970. Silhouette 0.5 does not record it.
@@ -119,14 +132,21 @@ impl Manifest {
         self.parts.len()
     }
 
+    /// Whether it has several parts that all answer the same query, since they have one seed, attempt, plan and number of
+    /// buckets. A [search](crate::Search::bucket_keys) then has the same bucket keys for every part.
+    pub const fn shares_queries(&self) -> bool {
+        self.shares_queries
+    }
+
     /// The length of its fingerprints, in bytes.
     pub fn fingerprint_bytes(&self) -> usize {
         self.parts[0].layout.fingerprint_bytes
     }
 
-    /// A bound on the probability that a key which is not listed is reported as listed. For a domain, it applies to each label.
+    /// A bound on the probability that a key which is not listed is reported as listed. For a domain or URL, it applies to
+    /// each label, segment and parameter.
     pub fn false_hit_rate(&self) -> f64 {
-        self.parts.iter().map(|part| part.layout.false_hit_rate()).fold(0.0, f64::max)
+        self.parts.iter().map(|part| part.layout.false_hit_rate()).fold(0.0, f64::max) * self.key_kind().chances()
     }
 
     pub(crate) const fn envelope(&self) -> &Bytes {
@@ -164,15 +184,14 @@ fn open(bytes: &Bytes) -> Result<(Bytes, Option<PublicKey>), Inconsistency> {
     Ok((manifest, Some(signer.ok_or_else(|| invalid("its signature is wrong"))?)))
 }
 
-fn read_part(part: &v1::ListPart, fingerprint_bytes: u32) -> Result<(Part, v1::Shape), Inconsistency> {
+fn read_part(part: &v1::ListPart, fingerprint_bytes: u32) -> Result<(Part, Description), Inconsistency> {
     let fingerprint_bytes = fingerprint_bytes as usize;
     if !FINGERPRINT_BYTES.contains(&fingerprint_bytes) || part.buckets == 0 {
         return Err(invalid("the dimensions of its buckets are out of range"));
     }
     let layout = Layout { buckets: part.buckets, slots: part.slots, fingerprint_bytes, value_bytes: part.value_bytes };
-    let shape = part.shape.clone().unwrap_or_default();
-    check_shape(&shape, &layout)?;
-    Ok((Part { layout, salt: PartSalt(read_hash(&part.salt)?), root: read_hash(&part.root)? }, shape))
+    let description = check_shape(&part.shape.clone().unwrap_or_default(), &layout)?;
+    Ok((Part { layout, salt: PartSalt(read_hash(&part.salt)?), root: read_hash(&part.root)? }, description))
 }
 
 /// Checks that a round can hold these buckets, and takes one query per key. With several shards, a reader would check only its

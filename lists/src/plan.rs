@@ -1,49 +1,32 @@
-//! Divides a list into parts, and chooses the number and size of each part's buckets.
+//! Divides a list into parts, and checks that its entries fit the cheapest layout.
 
-use std::{fmt, io, iter, ops::RangeInclusive};
+use std::{array, fmt, io, iter, ops::RangeInclusive};
 
-use silhouette_pir::{
-    HintSize, Plan,
-    okvs::{ValueLayout, public_capacity},
-};
-use silhouette_proto::{MAX_LIST_PARTS, charged_bytes};
+use silhouette_proto::MAX_LIST_PARTS;
 use thiserror::Error;
 
 use crate::{
-    FINGERPRINT_BYTES, KeyKind, List, SpillError,
+    FINGERPRINT_BYTES, KeyKind, List, ListCost, PartQueries, PartSize, RoundLimits, SpillError,
     bucket::Layout,
-    builder::Load,
-    hash::{PartSalt, part_of},
+    hash::PartSalt,
+    list::Load,
+    sizing::{Candidates, Sizing, ample_limit, fullest, partitions_of},
 };
 
 /// With 10 bytes, a key that is not listed matches one of a few thousand slots with probability below 2^-64.
 pub const DEFAULT_FINGERPRINT_BYTES: usize = 10;
 
-/// The largest part, counted as a cluster counts the bytes of a round. A publisher that signs it needs 3.2 GiB. A
-/// billion fingerprints of five bytes take four such parts.
-const MAX_PART_BYTES: u64 = 1_400 << 20;
+/// How many salts a part tries before it takes a layout of its own, with which the list needs a query for each part.
+const SALTS_PER_LAYOUT: usize = 16;
 
-/// The most buckets to consider. No round of one shard has this many rows.
-const MAX_BUCKETS: u64 = 1 << 19;
-
-/// From this many bare keys in a part on, its fullest bucket is bounded instead of counted. That saves hashing them once more,
-/// and adds about 2 % to the buckets.
-const BOUNDED_FROM: u64 = if cfg!(test) { 10_000 } else { 1 << 24 };
+/// How many numbers of buckets are compared each time that the entries are hashed. Neighbours differ by up to 9 %.
+const COUNTED_AT_ONCE: usize = 12;
 
 /// A download gets a warning if it is this many times as large as its entries. Short values need a factor of two to four.
 const NOTABLE_PADDING_FACTOR: u64 = 10;
 
 /// Smaller downloads get no such warning, since even a list of one entry is padded to the least capacity of a round.
 const NOTABLE_DOWNLOAD_BYTES: u64 = 10_000_000;
-
-/// What a cluster allows in a round.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RoundLimits {
-    /// The longest value, and so the longest bucket.
-    pub max_value_bytes: u64,
-    /// The size of a round, and so of a part.
-    pub max_bytes_per_round: u64,
-}
 
 /// Why a list cannot be put into buckets.
 #[derive(Debug, Error)]
@@ -73,7 +56,7 @@ pub enum FillError {
         (2 * served_bytes + 3 * max_bytes_per_round / 2).div_ceil(1 << 20)
     )]
     RoundsTooSmall {
-        /// A limit with which the list has the fewest parts, and so the cheapest lookups.
+        /// A limit with which the list has the cheapest lookups.
         max_bytes_per_round: u64,
         /// The memory that all parts take on a node.
         served_bytes: u64,
@@ -93,6 +76,7 @@ pub enum FillError {
 pub struct ListPlan {
     pub(crate) planner: Planner,
     pub(crate) parts: Vec<PartPlan>,
+    cost: ListCost,
 }
 
 /// The salt of a part, and dimensions that hold its entries under that salt.
@@ -102,39 +86,26 @@ pub(crate) struct PartPlan {
     pub(crate) layout: Layout,
 }
 
-/// The size of a part's round.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct PartSize {
-    /// The number of its pairs.
-    pub buckets: u32,
-    /// The length of each value.
-    pub bucket_bytes: u32,
-    /// The most that it counts towards [`RoundLimits::max_bytes_per_round`].
-    pub charged_bytes: u64,
-}
-
-impl PartSize {
-    pub(crate) const fn of(layout: &Layout) -> Self {
-        /// A bucket's key, and the tags and lengths of a pair.
-        const FRAME_BYTES: u64 = 16;
-        let (buckets, bucket_bytes) = (layout.buckets as u64, layout.bucket_bytes());
-        let bytes = buckets * (bucket_bytes + FRAME_BYTES);
-        // Clients send chunks of far more than 32 KiB.
-        let charged_bytes = charged_bytes(bytes.div_ceil(32 << 10), bytes, buckets);
-        Self { buckets: layout.buckets, bucket_bytes: bucket_bytes as u32, charged_bytes }
-    }
-}
-
 impl ListPlan {
     /// The size of each part.
     pub fn parts(&self) -> Vec<PartSize> {
         self.parts.iter().map(|part| PartSize::of(&part.layout)).collect()
     }
 
+    /// What the list will cost.
+    pub const fn cost(&self) -> ListCost {
+        self.cost
+    }
+
+    /// Whether it has several parts that are to answer the same queries. Their rounds must then have one seed.
+    pub const fn shares_queries(&self) -> bool {
+        self.parts.len() > 1 && matches!(self.planner.sizing.queries, PartQueries::Shared)
+    }
+
     /// What [`Manifest::false_hit_rate`](crate::Manifest::false_hit_rate) will be.
     pub fn false_hit_rate(&self) -> f64 {
         self.parts.iter().map(|part| part.layout.false_hit_rate()).fold(0.0, f64::max)
+            * self.planner.list.kind().chances()
     }
 
     /// A warning if the padding of values makes the download many times as large as the entries.
@@ -142,8 +113,7 @@ impl ListPlan {
         let list = &self.planner.list;
         let load = list.load_of(0..=u8::MAX);
         let entry_bytes = load.entries * self.parts.first()?.layout.slot_bytes() as u64 + load.value_bytes;
-        let plans = self.parts.iter().filter_map(|part| plan_of(&part.layout));
-        let download_bytes: u64 = plans.map(|plan| plan.encoding_bytes()).sum();
+        let download_bytes = self.cost.download_bytes;
         let longest = *list.value_lengths().end();
         // Without values, padding comes from the cluster's limits, and the advice would not help.
         if longest == 0 || download_bytes < NOTABLE_DOWNLOAD_BYTES.max(NOTABLE_PADDING_FACTOR * entry_bytes) {
@@ -165,27 +135,42 @@ impl fmt::Debug for ListPlan {
 }
 
 impl List {
-    /// Divides the list into as few parts as the limits allow. Each gets as many buckets as make a new reader's lookup cheapest.
+    /// Like [`List::plan_for`], with a query for each part.
     pub fn plan(self, fingerprint_bytes: usize, limits: RoundLimits) -> Result<ListPlan, FillError> {
+        self.plan_for(fingerprint_bytes, limits, PartQueries::Separate)
+    }
+
+    /// Chooses the numbers of parts and buckets that make a new reader's lookup cheapest within the limits.
+    pub fn plan_for(
+        self,
+        fingerprint_bytes: usize,
+        limits: RoundLimits,
+        queries: PartQueries,
+    ) -> Result<ListPlan, FillError> {
         if !FINGERPRINT_BYTES.contains(&fingerprint_bytes) {
             return Err(FillError::FingerprintBytes(fingerprint_bytes));
         }
-        let limits = RoundLimits {
-            // The start and length of a value have two bytes.
-            max_value_bytes: limits.max_value_bytes.min(u16::MAX.into()),
-            max_bytes_per_round: limits.max_bytes_per_round.min(MAX_PART_BYTES),
-        };
-        let mut planner = Planner { list: self, fingerprint_bytes, limits };
-        if let Some(parts) = planner.plan_parts()? {
-            return Ok(ListPlan { planner, parts });
+        let loads = array::from_fn(|partition| self.load_of(partition as u8..=partition as u8));
+        let has_groups = !matches!(self.kind(), KeyKind::Text | KeyKind::Hex | KeyKind::Host);
+        let sizing =
+            Sizing::new(&loads, *self.value_lengths().end() as u64, has_groups, fingerprint_bytes, limits, queries);
+        let mut planner = Planner { list: self, fingerprint_bytes, sizing };
+        let mut planned = planner.plan_parts()?;
+        if planned.is_none() && planner.sizing.is_bounded {
+            // A list that nearly fills all parts may still fit if its entries are counted.
+            planner.sizing.is_bounded = false;
+            planned = planner.plan_parts()?;
+            planner.sizing.is_bounded = true;
         }
-        planner.limits.max_bytes_per_round = MAX_PART_BYTES;
-        let parts = planner.plan_parts()?.ok_or_else(|| planner.too_large())?;
-        let largest = parts.iter().map(|part| PartSize::of(&part.layout).charged_bytes).max().unwrap_or(0);
+        if let Some((parts, cost)) = planned {
+            let cost = ListCost { cheaper_limit: planner.sizing.cheaper_limit(), ..cost };
+            return Ok(ListPlan { planner, parts, cost });
+        }
+        planner.sizing = planner.sizing.with_largest_parts();
+        let (parts, cost) = planner.plan_parts()?.ok_or_else(|| planner.too_large())?;
         Err(FillError::RoundsTooSmall {
-            // With room for the list to grow.
-            max_bytes_per_round: (largest + largest / 4).next_multiple_of(1 << 20).min(MAX_PART_BYTES),
-            served_bytes: parts.iter().filter_map(|part| plan_of(&part.layout)).map(|plan| plan.matrix_bytes()).sum(),
+            max_bytes_per_round: ample_limit(&parts[0].layout),
+            served_bytes: cost.memory_bytes,
         })
     }
 }
@@ -194,99 +179,99 @@ impl List {
 pub(crate) struct Planner {
     pub(crate) list: List,
     pub(crate) fingerprint_bytes: usize,
-    limits: RoundLimits,
+    sizing: Sizing,
 }
 
 impl Planner {
-    /// The fewest parts that fit the limits; `None` if there would be too many.
-    fn plan_parts(&self) -> Result<Option<Vec<PartPlan>>, FillError> {
-        for parts in 1..=MAX_LIST_PARTS {
-            let plans = (0..parts).map_while(|part| self.plan_part(partitions_of(part, parts)).transpose());
-            let plans = plans.collect::<Result<Vec<_>, _>>()?;
-            if plans.len() == parts {
-                return Ok(Some(plans));
+    /// The cheapest parts that fit the limits; `None` if there would be too many.
+    fn plan_parts(&self) -> Result<Option<(Vec<PartPlan>, ListCost)>, FillError> {
+        let mut best: Option<(Vec<PartPlan>, ListCost)> = None;
+        for Candidates { parts, layouts, score } in self.sizing.candidates() {
+            let is_cheaper = |score| best.as_ref().is_none_or(|(_, cost)| score < cost.score());
+            if !is_cheaper(score) {
+                break;
+            }
+            let salts = (0..parts).map(|_| draw_salt()).collect::<Result<Vec<_>, _>>()?;
+            let fitting = if self.sizing.is_bounded { vec![layouts[0]] } else { self.count(&salts, &layouts)? };
+            let costs = fitting.iter().filter_map(|layout| Some((*layout, self.sizing.cost(parts, layout)?)));
+            let cheapest = costs.min_by_key(|(_, cost)| cost.score());
+            if let Some((layout, cost)) = cheapest.filter(|(_, cost)| is_cheaper(cost.score())) {
+                best = Some((salts.into_iter().map(|salt| PartPlan { salt, layout }).collect(), cost));
+            }
+            // No limit was in the way, so the entries would exceed the estimates of the others just as much.
+            if fitting.first().is_some_and(|layout| layout.buckets == layouts[0].buckets) {
+                break;
             }
         }
-        Ok(None)
+        Ok(best)
     }
 
-    /// Draws a salt, ranks the numbers of buckets by an estimate, and takes the first for which the entries really fit.
-    pub(crate) fn plan_part(&self, partitions: RangeInclusive<u8>) -> Result<Option<PartPlan>, FillError> {
-        let mut salt = PartSalt([0; 32]);
-        getrandom::fill(&mut salt.0)?;
-        let load = self.list.load_of(partitions.clone());
-        let is_bounded = self.list.kind != KeyKind::Domain && load.value_bytes == 0 && load.entries >= BOUNDED_FROM;
-        // The fullest of thousands of buckets is about four standard deviations above the mean. One of 100,000 exceeds 5.5 in
-        // about one part of 300, which then gets a new salt.
-        let estimate = |buckets| self.estimate(load, buckets, if is_bounded { 5.5 } else { 4.0 });
-        let mut ranked: Vec<_> =
-            bucket_counts().filter_map(|buckets| Some((self.cost(&estimate(buckets))?, buckets))).collect();
-        ranked.sort_unstable();
-        let Some(&(_, best)) = ranked.first() else { return Ok(None) };
-        if is_bounded {
-            return Ok(Some(PartPlan { salt, layout: estimate(best) }));
+    /// Counts the entries in these numbers of buckets, a few at a time, until all parts really fit some. Returns the layouts
+    /// that then hold them.
+    fn count(&self, salts: &[PartSalt], estimates: &[Layout]) -> Result<Vec<Layout>, FillError> {
+        // Without groups, the best estimate is almost always the best count.
+        let (first, others) = estimates.split_at(usize::from(!self.sizing.has_groups));
+        for batch in iter::once(first).chain(others.chunks(COUNTED_AT_ONCE)) {
+            let mut fitting: Vec<_> = batch.iter().map(|estimate| (estimate.buckets, Load::default())).collect();
+            for (part, salt) in salts.iter().enumerate() {
+                if fitting.is_empty() {
+                    break;
+                }
+                let loads =
+                    self.fullest_buckets(partitions_of(part, salts.len()), salt, fitting.iter().map(|each| each.0))?;
+                for ((_, most), load) in fitting.iter_mut().zip(loads) {
+                    *most = fullest([*most, load]);
+                }
+                fitting.retain(|(buckets, most)| self.sizing.cost(1, &self.sizing.layout(*buckets, *most)).is_some());
+            }
+            if !fitting.is_empty() {
+                return Ok(fitting.into_iter().map(|(buckets, most)| self.sizing.layout(buckets, most)).collect());
+            }
         }
-        let mut spots = Vec::with_capacity(load.entries as usize);
-        self.list.for_each(partitions, |entry| spots.push((salt.place(entry.group).spot, entry.value.len())))?;
-        let mut layouts = ranked.into_iter().map(|(_, buckets)| self.exact_layout(&spots, buckets));
-        Ok(layouts.find(|layout| self.cost(layout).is_some()).map(|layout| PartPlan { salt, layout }))
+        Ok(Vec::new())
     }
 
-    fn estimate(&self, load: Load, buckets: u32, deviations: f64) -> Layout {
-        let mean = load.entries as f64 / f64::from(buckets);
-        let slots = (mean + deviations * mean.sqrt()).min(load.entries as f64);
-        let value_bytes = slots * load.value_bytes as f64 / load.entries.max(1) as f64;
-        let longest_value = load.value_bytes.min(*self.list.value_lengths().end() as u64);
-        self.layout(buckets, Load { entries: slots as u64, value_bytes: longest_value.max(value_bytes.ceil() as u64) })
+    /// What the fullest bucket of a part gets under a salt, for each of these numbers of buckets.
+    fn fullest_buckets(
+        &self,
+        partitions: RangeInclusive<u8>,
+        salt: &PartSalt,
+        counts: impl Iterator<Item = u32>,
+    ) -> Result<Vec<Load>, FillError> {
+        let empty = |buckets| (self.sizing.layout(buckets, Load::default()), vec![Load::default(); buckets as usize]);
+        let mut tallies: Vec<_> = counts.map(empty).collect();
+        self.list.for_each(partitions, |entry| {
+            let spot = salt.place(entry.group).spot;
+            for (layout, loads) in &mut tallies {
+                loads[layout.bucket_of(spot) as usize].add(entry.value);
+            }
+        })?;
+        Ok(tallies.into_iter().map(|(_, loads)| fullest(loads)).collect())
     }
 
-    /// The layout for entries with these spots and lengths of values.
-    fn exact_layout(&self, spots: &[(u64, usize)], buckets: u32) -> Layout {
-        let (empty, mut loads) = (self.layout(buckets, Load::default()), vec![Load::default(); buckets as usize]);
-        for (spot, value_bytes) in spots {
-            let load = &mut loads[empty.bucket_of(*spot) as usize];
-            load.entries += 1;
-            load.value_bytes += *value_bytes as u64;
+    /// Draws new salts for a part until its entries fit the layout that all parts have. If none does, its buckets grow.
+    pub(crate) fn salt_again(&self, partitions: &RangeInclusive<u8>, layout: Layout) -> Result<PartPlan, FillError> {
+        let mut grown = None;
+        for _ in 0..SALTS_PER_LAYOUT {
+            let salt = draw_salt()?;
+            let most = fullest(self.fullest_buckets(partitions.clone(), &salt, iter::once(layout.buckets))?);
+            let needed = self.sizing.layout(layout.buckets, most);
+            if needed.slots <= layout.slots && needed.value_bytes <= layout.value_bytes {
+                return Ok(PartPlan { salt, layout });
+            }
+            grown = self.sizing.cost(1, &needed).map(|_| PartPlan { salt, layout: needed }).or(grown);
         }
-        let most = |of: fn(&Load) -> u64| loads.iter().map(of).max().unwrap_or(0);
-        self.layout(buckets, Load { entries: most(|load| load.entries), value_bytes: most(|load| load.value_bytes) })
+        grown.ok_or_else(|| self.too_large())
     }
 
-    fn layout(&self, buckets: u32, fullest: Load) -> Layout {
-        let [slots, value_bytes] =
-            [fullest.entries.max(1), fullest.value_bytes].map(|count| u32::try_from(count).unwrap_or(u32::MAX));
-        Layout { buckets, slots, fingerprint_bytes: self.fingerprint_bytes, value_bytes }
-    }
-
-    /// The bytes that a new reader transfers; `None` if the layout exceeds a limit.
-    fn cost(&self, layout: &Layout) -> Option<u64> {
-        let fits = layout.bucket_bytes() <= self.limits.max_value_bytes
-            && PartSize::of(layout).charged_bytes <= self.limits.max_bytes_per_round;
-        let plan = fits.then(|| plan_of(layout))??;
-        Some(plan.encoding_bytes().min(plan.hint_bytes() + plan.query_bytes() + plan.answer_bytes()))
-    }
-
-    pub(crate) const fn too_large(&self) -> FillError {
-        FillError::TooLarge { max_bytes: self.limits.max_value_bytes, longest_value: *self.list.value_lengths().end() }
+    const fn too_large(&self) -> FillError {
+        let (max_bytes, longest_value) = (self.sizing.limits.max_value_bytes, *self.list.value_lengths().end());
+        FillError::TooLarge { max_bytes, longest_value }
     }
 }
 
-/// The partitions whose entries belong to a part.
-pub(crate) fn partitions_of(part: usize, parts: usize) -> RangeInclusive<u8> {
-    let mut own = (0..=u8::MAX).filter(|partition| part_of(*partition, parts) == part);
-    let first = own.next().expect("there are more partitions than parts");
-    first..=own.next_back().unwrap_or(first)
-}
-
-/// Powers of two up to the least capacity of a round, and then every capacity, so that no row is wasted.
-fn bucket_counts() -> impl Iterator<Item = u32> {
-    let next = |buckets: &u64| Some(public_capacity(buckets + 1, None).ok()?.min(2 * buckets));
-    iter::successors(Some(1), next).take_while(|buckets| *buckets <= MAX_BUCKETS).map(|buckets| buckets as u32)
-}
-
-/// The plan that the nodes will make for these buckets; `None` unless it has one shard.
-fn plan_of(layout: &Layout) -> Option<Plan> {
-    let values = ValueLayout::Fixed { bytes: layout.bucket_bytes().try_into().ok()? };
-    let plan = Plan::with_hint_size(public_capacity(layout.buckets.into(), None).ok()?, values, 1, HintSize::Small);
-    plan.ok().filter(|plan| plan.shape().shards() == 1)
+fn draw_salt() -> Result<PartSalt, getrandom::Error> {
+    let mut salt = PartSalt([0; 32]);
+    getrandom::fill(&mut salt.0)?;
+    Ok(salt)
 }

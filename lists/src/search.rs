@@ -1,33 +1,24 @@
 //! Turns keys into the buckets to fetch, and those buckets into verdicts.
 //!
 //! A key is in one part, but a reader fetches a bucket of every part for it. Otherwise servers would learn bits of its hash.
+//! If the parts share queries, that is the bucket with the same number in all of them.
 
 use std::{borrow::Cow, fmt, iter};
 
 use silhouette_lookup::Inconsistency;
+use subtle::{ConditionallySelectable as _, ConstantTimeEq as _};
 
 use crate::{
-    Hit, InvalidKey, KeyKind, ListError, Manifest, Verdict,
+    Hit, InvalidKey, ListError, Manifest, Verdict,
     bucket::{Bucket, Part, bucket_key},
-    domain::{CrowdedSuffixes, suffixes},
-    hash::{KeyHash, KeySalt, part_of},
+    hash::{KeyHash, part_of},
+    index::Index,
 };
-
-/// The entries that would match a key in normal form.
-pub(crate) fn candidates(kind: KeyKind, key: &[u8]) -> Vec<&[u8]> {
-    if kind == KeyKind::Domain { suffixes(key).collect() } else { vec![key] }
-}
-
-/// The hash that decides the part and the bucket of a key in normal form.
-pub(crate) fn group_of(kind: KeyKind, salt: &KeySalt, crowded: &CrowdedSuffixes, key: &[u8]) -> KeyHash {
-    if kind == KeyKind::Domain { crowded.group_of(salt, key) } else { salt.hash(key) }
-}
 
 /// A lookup of keys in a hashed list.
 pub struct Search {
-    kind: KeyKind,
+    index: Index,
     hash_digits: Option<usize>,
-    key_salt: KeySalt,
     keys: Vec<Result<Vec<u8>, InvalidKey>>,
     /// The group of each key, and then of each dummy.
     groups: Vec<KeyHash>,
@@ -43,9 +34,9 @@ struct PartSearch {
 }
 
 impl Search {
-    /// Prepares a lookup of the [normal forms](KeyKind::normal_form_with) of keys, padded with dummies to `lookups`. An
-    /// invalid key gets a dummy too, or a server that lies about the kind of key would learn the key's form. With more
-    /// lookups than buckets, each bucket is fetched once.
+    /// Prepares a lookup of the [normal forms](crate::KeyKind::normal_form_with) of keys, padded with dummies to
+    /// `lookups`. An invalid key gets a dummy too, or a server that lies about the kind of key would learn the key's
+    /// form. With more lookups than buckets, each bucket is fetched once.
     ///
     /// # Errors
     /// If the system provides no randomness.
@@ -54,24 +45,27 @@ impl Search {
         keys: Vec<Result<Cow<'_, [u8]>, InvalidKey>>,
         lookups: u64,
     ) -> Result<Self, getrandom::Error> {
-        let (kind, key_salt) = (manifest.key_kind(), manifest.key_salt);
         let keys: Vec<_> = keys.into_iter().map(|key| key.map(Cow::into_owned)).collect();
         let group_or_dummy = |key: Option<&[u8]>| {
             let mut random = KeyHash([0; 16]);
             getrandom::fill(&mut random.0)?;
             // A dummy does the same work, so that the time until the request does not show the number of keys.
-            let group = group_of(kind, &key_salt, &manifest.crowded, key.unwrap_or(b"dummy.example"));
+            let group = manifest.index.group_of(key.unwrap_or(b"dummy.example"));
             Ok(if key.is_some() { group } else { random })
         };
         let most_buckets = manifest.parts.iter().map(|part| part.layout.buckets).max().unwrap_or(0);
         let lookups = lookups.min(most_buckets.into()).max(keys.len() as u64) as usize;
         let padded = keys.iter().map(|key| key.as_deref().ok()).chain(iter::repeat(None)).take(lookups);
         let groups = padded.map(group_or_dummy).collect::<Result<Vec<_>, getrandom::Error>>()?;
-        let parts = manifest.parts.iter().map(|part| PartSearch::new(*part, &groups)).collect();
-        Ok(Self { kind, hash_digits: manifest.hash_digits(), key_salt, keys, groups, parts })
+        let shared = manifest.shares_queries().then(|| own_buckets(&manifest.parts, &groups));
+        let numbers =
+            |part| shared.clone().unwrap_or_else(|| groups.iter().map(|group| bucket_in(part, *group)).collect());
+        let parts = manifest.parts.iter().map(|part| PartSearch::new(*part, numbers(part))).collect();
+        Ok(Self { index: manifest.index.clone(), hash_digits: manifest.hash_digits(), keys, groups, parts })
     }
 
-    /// For each part, the keys to look up in its round, all in the same way.
+    /// For each part, the keys to look up in its round, all in the same way. If the parts
+    /// [share queries](Manifest::shares_queries), all have the same keys, and one query for each key serves them all.
     pub fn bucket_keys(&self) -> Vec<Vec<Vec<u8>>> {
         self.parts.iter().map(|part| part.buckets.iter().copied().map(bucket_key).collect()).collect()
     }
@@ -85,9 +79,9 @@ impl Search {
         // All are checked before any error is reported, so that its time does not show which bucket was damaged.
         let checked: Vec<_> = self.parts.iter().zip(found).map(|(part, found)| part.check(found)).collect();
         let checked = checked.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let verdict = |(index, key): (usize, &Result<Vec<u8>, InvalidKey>)| match key {
+        let verdict = |(position, key): (usize, &Result<Vec<u8>, InvalidKey>)| match key {
             // A hash of another length is searched like any other, so that it takes as long.
-            Ok(key) => match (self.find(index, key, &checked), self.hash_digits) {
+            Ok(key) => match (self.find(position, key, &checked), self.hash_digits) {
                 (_, Some(digits)) if key.len() != digits => Verdict::Invalid(InvalidKey::wrong_length(digits)),
                 (hit, _) => hit.map_or(Verdict::Unlisted, Verdict::Listed),
             },
@@ -101,28 +95,42 @@ impl Search {
         Verdict::into_hits(self.verdicts(buckets)?)
     }
 
-    /// Searches the checked buckets of all parts for the key with this index.
-    fn find(&self, index: usize, key: &[u8], checked: &[Vec<Bucket<'_>>]) -> Option<Hit> {
-        let mut hit = None;
-        for entry in candidates(self.kind, key) {
+    /// Searches the checked buckets of all parts for the key at this position.
+    fn find(&self, position: usize, key: &[u8], checked: &[Vec<Bucket<'_>>]) -> Option<Hit> {
+        let group = self.groups[position];
+        self.index.search(key, group, |hash| {
             // Every part is searched, since their buckets differ in length.
-            let hash = self.key_salt.hash(entry);
             let parts = self.parts.iter().zip(checked);
-            let mut values: Vec<_> = parts.map(|(part, found)| found[part.positions[index]].find(hash)).collect();
-            let value = values.swap_remove(part_of(self.groups[index].partition(), self.parts.len()));
-            hit = hit.or(value.map(|value| Hit { entry: entry.to_vec(), value }));
-        }
-        hit
+            let mut values: Vec<_> = parts.map(|(part, found)| found[part.positions[position]].find(hash)).collect();
+            values.swap_remove(part_of(group.partition(), self.parts.len()))
+        })
     }
 }
 
+fn bucket_in(part: &Part, group: KeyHash) -> u32 {
+    part.layout.bucket_of(part.salt.place(group).spot)
+}
+
+/// The bucket of each group in its own part, which is selected in constant time.
+fn own_buckets(parts: &[Part], groups: &[KeyHash]) -> Vec<u32> {
+    let own_bucket = |group: &KeyHash| {
+        let (own, mut number) = (part_of(group.partition(), parts.len()), 0_u32);
+        for (index, part) in parts.iter().enumerate() {
+            number.conditional_assign(&bucket_in(part, *group), index.ct_eq(&own));
+        }
+        number
+    };
+    groups.iter().map(own_bucket).collect()
+}
+
 impl PartSearch {
-    fn new(part: Part, groups: &[KeyHash]) -> Self {
-        let own = groups.iter().map(|group| part.layout.bucket_of(part.salt.place(*group).spot));
-        let (buckets, positions) = if groups.len() < part.layout.buckets as usize {
-            (own.collect(), (0..groups.len()).collect())
+    /// Fetches these buckets, one for each key and dummy.
+    fn new(part: Part, numbers: Vec<u32>) -> Self {
+        let (buckets, positions) = if numbers.len() < part.layout.buckets as usize {
+            let positions = (0..numbers.len()).collect();
+            (numbers, positions)
         } else {
-            ((0..part.layout.buckets).collect(), own.map(|number| number as usize).collect())
+            ((0..part.layout.buckets).collect(), numbers.into_iter().map(|number| number as usize).collect())
         };
         Self { part, buckets, positions }
     }

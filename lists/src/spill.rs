@@ -40,7 +40,7 @@ impl SpillError {
 /// An entry of a list.
 #[derive(Clone, Copy)]
 pub(crate) struct Entry<'a> {
-    /// Decides the part and the bucket. It differs from the key only for domains.
+    /// Decides the part and the bucket. It differs from the key only for domains, URLs and addresses.
     pub(crate) group: KeyHash,
     pub(crate) key: KeyHash,
     /// How many keys were added before this one. It is kept only if there is a value.

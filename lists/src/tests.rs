@@ -4,6 +4,7 @@ mod choice;
 mod forgery;
 mod known_answers;
 mod parts;
+mod trees;
 mod verdicts;
 
 use std::num::NonZeroUsize;

@@ -7,7 +7,7 @@ use crate::{InvalidKey, ListError};
 /// The entry that a key has matched.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Hit {
-    /// The entry in normal form: the key itself, or in a list of domains perhaps a parent.
+    /// The entry in normal form: the key itself, or a domain, URL or range of addresses that covers it.
     pub entry: Vec<u8>,
     /// Its value; empty if it has none.
     pub value: Vec<u8>,

@@ -98,16 +98,6 @@ fn only_unconditional_adblock_rules_give_names() {
 }
 
 #[test]
-fn an_exception_gives_a_warning_only_if_it_concerns_a_listed_name() {
-    let rules = "||a.example^\n||ads.b.example^\n";
-    let names = ["a.example", "ads.b.example"];
-    assert_read(&format!("{rules}@@||c.example^\n"), Domain, "", &names, &[]);
-    for exception in ["@@||www.a.example^", "@@||b.example^|", "||A.example^$badfilter", "server=/a.example/#"] {
-        assert_read(&format!("{rules}{exception}\n"), Domain, "", &names, &["exception is ignored"]);
-    }
-}
-
-#[test]
 fn an_adblock_list_needs_some_rules_for_domains_but_no_majority() {
     let list = |domains| {
         (0..domains).fold("x.example##.ad\n".repeat(500), |list, number| list + &format!("||s{number}.example^\n"))
@@ -121,7 +111,8 @@ fn rules_for_subdomains_are_read_and_suggest_the_kind_domain() {
     for content in [
         "address=/a.example/b.example/0.0.0.0\n",
         "address=/.a.example/#\nlocal=/b.example/ # a note\n",
-        "server=/a.example/\nserver=/b.example/192.0.2.1#53\n",
+        "server=/a.example/192.0.2.1\nserver=/b.example/192.0.2.1#53\n",
+        "server=/a.example/\nserver=/b.example/0.0.0.0\n",
         "*.a.example\n.b.example\n",
         "||a.example^\n||*.b.example^\n",
         "[\"*.a.example\", \"b.example\"]",
@@ -186,7 +177,7 @@ fn columns_are_selected_by_title_or_number() {
         let file = assert_read(content, Host, columns, &AB, &[]);
         assert_eq!(value(&file, "b.example").as_deref(), Some("y"), "{content:?}");
     }
-    assert_read(FEED, Text, "url", &["http://a.example/x,y", "http://b.example/"], &[]);
+    assert_read(FEED, Text, "url", &["http://a.example/x,y", "http://b.example/"], &["use --keys url"]);
     assert_read("name\nAnn Lee\n\"Lee, Bo\"\nCy Lee\n", Text, "name", &["Ann Lee", "Lee, Bo", "Cy Lee"], &[]);
     assert_read("#tag,1\n!word,2\n", Text, "1", &["#tag", "!word"], &[]);
 }
@@ -317,7 +308,7 @@ fn what_follows_a_long_beginning_is_not_misread() {
     let comments = format!("# {}\n", "x".repeat(1_000)).repeat(3_000);
     assert_refused(format!("{comments}1,a.example\n2,b.example\n"), Host, "2", "no whole row");
     let joined = format!("a.example\n{comments}[Adblock Plus 2.0]\n||b.example^\nc.example/ads/\n");
-    assert_read(&joined, Domain, "", &AB, &["does not block a whole domain"]);
+    assert_read(&joined, Domain, "", &AB, &["does not block a whole domain", "its own --from"]);
     assert_refused(format!("<head></head>\n{comments}</html>\n"), Text, "", "HTML page");
 }
 
@@ -352,8 +343,6 @@ fn unsupported_forms_are_refused_by_name() {
         (b"2001:db8::/32\n", "CIDR"),
         (b"192.0.2.0-192.0.2.9\n", "CIDR"),
         (b"192.0.2.0\t192.0.2.255\t24\n", "CIDR"),
-        (b"$TTL 60\n@ IN SOA ns.example. root.example. 1\na.example CNAME .\n", "RPZ"),
-        (b"server:\nlocal-zone: \"a.example.\" always_null\n", "Unbound"),
         (b"PK\x03\x04\xff\0", "ZIP"),
     ] {
         assert_refused(content, Host, "", name);
@@ -428,9 +417,10 @@ proptest! {
         kind in prop::sample::select(KeyKind::ALL.to_vec()),
         columns in prop::sample::select(vec!["", "", "1", "2,1", "url"]),
     ) {
-        within(1 << 20, || {
+        // A range may span all 65,536 first groups of its family.
+        within(if kind == KeyKind::Ip { 32 << 20 } else { 1 << 20 }, || {
             if let Ok(file) = try_read(&content, kind, columns) {
-                assert!(file.list.kept() <= file.read.count);
+                assert!(file.list.summary().entries <= file.read.count);
                 assert!(!file.warnings.concat().contains(char::is_control));
             }
             suggest_flags(&String::from_utf8_lossy(&content));
@@ -449,7 +439,7 @@ proptest! {
         let content = parts.concat();
         suggest_flags(&content);
         if let Ok(file) = try_read(&content, kind, columns) {
-            prop_assert!(file.list.kept() <= file.read.count);
+            prop_assert!(file.list.summary().entries <= file.read.count);
         }
     }
 }

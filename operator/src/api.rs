@@ -25,7 +25,7 @@ pub use access::{
 };
 pub use definition::{definition, manifest};
 use kube::{CustomResource, KubeSchema};
-pub use lists::{KeyKind, ListEntry, ListFailure, ListStatus};
+pub use lists::{Allowlist, KeyKind, ListEntry, ListFailure, ListSource, ListStatus};
 pub use metadata::InheritedMetadata;
 pub use mirrors::MirrorsSection;
 pub use pods::{

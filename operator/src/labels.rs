@@ -117,6 +117,9 @@ pub const START_COUNT: &str = "silhouette.dev/start-count";
 /// On a list's Jobs: a hash of their pod template.
 pub const JOB_TEMPLATE: &str = "silhouette.dev/job-template";
 
+/// On a list's pods: the entries of its `allow`, one per line. The pod reads them as a file.
+pub const ALLOW: &str = "silhouette.dev/allow";
+
 /// On the resource: the volume of this member is permanently lost and may be replaced.
 pub const REPLACE_MEMBER: &str = "silhouette.dev/replace-member";
 

@@ -54,6 +54,24 @@ pub(crate) trait Arithmetic: Copy {
     fn part(self, lower: &mut Point<Self::Vector>, upper: &mut Point<Self::Vector>, root: Root);
     /// [`join`], inlined where vectors are registers.
     fn join(self, left: &mut Point<Self::Vector>, right: &mut Point<Self::Vector>, root: Root);
+
+    /// Changes points that are in memory: loads them into registers, and stores them afterwards. `change` must be
+    /// `#[inline(always)]`.
+    #[inline(always)]
+    fn update<const N: usize>(
+        self,
+        points: [&mut Point<Lanes>; N],
+        change: impl FnOnce([&mut Point<Self::Vector>; N]),
+    ) {
+        let mut loaded = [Point::ZERO.load(self); N];
+        for (loaded, point) in loaded.iter_mut().zip(&points) {
+            *loaded = point.load(self);
+        }
+        change(loaded.each_mut());
+        for (loaded, point) in loaded.into_iter().zip(points) {
+            point.store(self, loaded);
+        }
+    }
 }
 
 /// Code that is compiled once per instruction set, with or without an [`Arithmetic`].
@@ -72,6 +90,9 @@ impl Instructions {
             Self::Avx2(avx2) => avx2.run(task),
             #[cfg(target_arch = "x86_64")]
             Self::Avx512(avx512) => avx512.avx2().run(task),
+            // Only answers use dot products.
+            #[cfg(target_arch = "aarch64")]
+            Self::DotProduct(_) => task.run(Plain),
         }
     }
 }
@@ -163,6 +184,12 @@ impl Arithmetic for Plain {
     #[inline(never)]
     fn join(self, left: &mut Point<Lanes>, right: &mut Point<Lanes>, root: Root) {
         join(self, left, right, root);
+    }
+
+    /// These vectors stay in memory. In WebAssembly, copying them would take as long as the arithmetic.
+    #[inline(always)]
+    fn update<const N: usize>(self, points: [&mut Point<Lanes>; N], change: impl FnOnce([&mut Point<Lanes>; N])) {
+        change(points);
     }
 }
 

@@ -10,28 +10,27 @@
 //! The length of a query and the steps to create it depend only on the plan. So do the steps to decrypt an answer, up
 //! to the check of the row's tag.
 
+mod decryptor;
+mod secret;
 #[cfg(all(test, target_os = "linux", target_arch = "x86_64"))]
 mod steps;
 
 use std::{fmt, sync::Arc};
 
-use blake3::Hasher;
-use silhouette_okvs::{Parameters, Probe, SEED_BYTES};
-use subtle::{ConditionallySelectable, ConstantTimeEq};
+pub use decryptor::{AnswerError, Decryptor};
+use silhouette_okvs::{Parameters, Probe};
 use thiserror::Error;
-use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
+use zeroize::Zeroizing;
 
+use self::secret::{QuerySeed, Secret};
 use crate::{
-    arithmetic::{Arithmetic, LANES, Task},
-    band::{PackError, Selection, pack, round, unpack},
-    fourier::{Spectra, whole},
-    gaussian::RoundedGaussian,
+    band::{Selection, pack},
+    fourier::Spectra,
     hint::Hint,
-    hint_size::{AUTOMORPHISM, GROUP_COLUMNS, HintSize, gadget_shift},
+    hint_size::HintSize,
     instructions::Instructions,
-    lwe::{DIGIT_BITS, DIGIT_SHIFT, DIMENSION, Sigma},
-    matrix::{POLYNOMIALS_AT_ONCE, PublicMatrix, spectra},
-    monomial::substitute,
+    lwe::{DIGIT_SHIFT, DIMENSION},
+    matrix::PublicMatrix,
     plan::Plan,
 };
 
@@ -50,41 +49,20 @@ pub enum ClientError {
     Randomness(#[from] getrandom::Error),
 }
 
-/// Why bytes are not a valid answer.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
-pub enum AnswerError {
-    /// The length differs from that of the plan's answers.
-    #[error("answer has {found} bytes instead of {expected}")]
-    Length {
-        /// Expected length in bytes.
-        expected: u64,
-        /// Actual length in bytes.
-        found: u64,
-    },
-    /// Unused bits after the last word are not zero.
-    #[error("answer has non-zero bits after its last word")]
-    StrayBits,
-}
-
 /// A client for the lookups in one round. Cheap to clone.
 #[derive(Clone)]
 pub struct Client {
-    round: Arc<Round>,
+    encryptor: Encryptor,
+    decryptor: Decryptor,
 }
 
-struct Round {
+/// The half of a [`Client`] that makes queries. It needs no hint, and serves all rounds with its plan, seed and attempt. Cheap
+/// to clone.
+#[derive(Clone)]
+pub struct Encryptor {
     plan: Plan,
     parameters: Parameters,
-    hint: ClientHint,
-    matrix: Vec<Spectra>,
-}
-
-/// The hint, in the form that the secret is multiplied with.
-enum ClientHint {
-    Full(Hint),
-    /// The values of the groups' polynomials.
-    Small(Vec<Spectra>),
+    matrix: Arc<Vec<Spectra>>,
 }
 
 impl Client {
@@ -93,21 +71,18 @@ impl Client {
     /// # Errors
     /// [`ClientError::OtherShape`] or [`ClientError::OtherHint`] if the arguments do not match each other.
     pub fn new(plan: Plan, parameters: Parameters, hint: Hint) -> Result<Self, ClientError> {
-        if parameters.shape() != plan.shape() {
-            return Err(ClientError::OtherShape);
-        }
-        if !hint.fits(&plan) {
-            return Err(ClientError::OtherHint);
-        }
-        let instructions = Instructions::detect();
-        let matrix = PublicMatrix::expand(parameters.hash_seed(), plan.masked_words()).spectra(instructions);
-        let hint = match plan.hint_size() {
-            HintSize::Full => ClientHint::Full(hint),
-            HintSize::Small => {
-                ClientHint::Small(spectra(instructions, hint.polynomials().map(|words| words.iter().copied())))
-            }
-        };
-        Ok(Self { round: Arc::new(Round { plan, parameters, hint, matrix }) })
+        let decryptor = Decryptor::new(plan, parameters, hint)?;
+        Ok(Self { encryptor: Encryptor::new(plan, parameters)?, decryptor })
+    }
+
+    /// The half that makes queries.
+    pub const fn encryptor(&self) -> &Encryptor {
+        &self.encryptor
+    }
+
+    /// The half that decrypts answers.
+    pub const fn decryptor(&self) -> &Decryptor {
+        &self.decryptor
     }
 
     /// Creates a query for `key`, and the value that decrypts the answer to it. Takes about a millisecond.
@@ -138,9 +113,43 @@ impl Client {
         self.prepare_from(Instructions::detect(), QuerySeed::known(seed))
     }
 
-    /// Prepares a query from a seed, which must never be used for another query.
     fn prepare_from(&self, instructions: Instructions, seed: QuerySeed) -> PreparedQuery {
-        let Round { plan, matrix, .. } = &*self.round;
+        PreparedQuery { blank: self.encryptor.prepare_from(instructions, seed), decryptor: self.decryptor.clone() }
+    }
+}
+
+impl Encryptor {
+    /// Expands the public matrix of a round.
+    ///
+    /// # Errors
+    /// [`ClientError::OtherShape`] if the arguments do not match each other.
+    pub fn new(plan: Plan, parameters: Parameters) -> Result<Self, ClientError> {
+        if parameters.shape() != plan.shape() {
+            return Err(ClientError::OtherShape);
+        }
+        let matrix = PublicMatrix::expand(parameters.hash_seed(), plan.masked_words()).spectra(Instructions::detect());
+        Ok(Self { plan, parameters, matrix: Arc::new(matrix) })
+    }
+
+    /// Like [`Client::query`]. The answers are decrypted with the [`Decryptor`] of each round that gives one.
+    ///
+    /// # Errors
+    /// [`ClientError::Randomness`] if the operating system does not provide randomness.
+    pub fn query(&self, key: &[u8]) -> Result<(Vec<u8>, QuerySecret), ClientError> {
+        Ok(self.prepare()?.query(key))
+    }
+
+    /// Like [`Client::prepare`]. **Do not keep the result across a `fork` or a snapshot.**
+    ///
+    /// # Errors
+    /// [`ClientError::Randomness`] if the operating system does not provide randomness.
+    pub fn prepare(&self) -> Result<BlankQuery, ClientError> {
+        Ok(self.prepare_from(Instructions::detect(), QuerySeed::draw()?))
+    }
+
+    /// Prepares a query from a seed, which must never be used for another query.
+    fn prepare_from(&self, instructions: Instructions, seed: QuerySeed) -> BlankQuery {
+        let Self { plan, matrix, .. } = self;
         let rows = plan.rows();
         let (secret, errors) = seed.expand(instructions, plan.lwe().sigma(), plan.query_words());
         let mut words = secret.products(instructions, matrix);
@@ -153,7 +162,26 @@ impl Client {
         for (word, error) in words.iter_mut().zip(&*errors) {
             *word = word.wrapping_add(error.cast_unsigned());
         }
-        PreparedQuery { round: Arc::clone(&self.round), secret, words }
+        BlankQuery { plan: *plan, parameters: self.parameters, secret, words }
+    }
+}
+
+/// The [`PreparedQuery`] of an [`Encryptor`], with the same rules: it serves one query only. Wiped when dropped.
+pub struct BlankQuery {
+    plan: Plan,
+    parameters: Parameters,
+    secret: Secret,
+    /// One word per row, the mask plus the error; then the switching key, if the hint is small.
+    words: Zeroizing<Vec<u32>>,
+}
+
+impl BlankQuery {
+    /// Creates the query for `key`, and the secret that opens the answers to it.
+    pub fn query(self, key: &[u8]) -> (Vec<u8>, QuerySecret) {
+        let Self { plan, parameters, secret, mut words } = self;
+        let probe = parameters.probe(key);
+        Selection::place(&probe, plan.rows()).add_to(&mut words[..plan.rows()], 1 << DIGIT_SHIFT);
+        (pack(&words, plan.lwe().query_bits()), QuerySecret { plan, parameters, secret, probe })
     }
 }
 
@@ -161,28 +189,41 @@ impl Client {
 ///
 /// It must not be copied by a `fork` or a snapshot; see [`Client::prepare`].
 pub struct PreparedQuery {
-    round: Arc<Round>,
-    secret: Secret,
-    /// One word per row, the mask plus the error; then the switching key, if the hint is small.
-    words: Zeroizing<Vec<u32>>,
+    blank: BlankQuery,
+    decryptor: Decryptor,
 }
 
 impl PreparedQuery {
     /// Creates the query for `key`, and the value that decrypts the answer to it.
-    pub fn query(mut self, key: &[u8]) -> (Vec<u8>, PendingAnswer) {
-        let Round { plan, parameters, .. } = &*self.round;
-        let probe = parameters.probe(key);
-        Selection::place(&probe, plan.rows()).add_to(&mut self.words[..plan.rows()], 1 << DIGIT_SHIFT);
-        let query = pack(&self.words, plan.lwe().query_bits());
-        (query, PendingAnswer { round: self.round, secret: self.secret, probe })
+    pub fn query(self, key: &[u8]) -> (Vec<u8>, PendingAnswer) {
+        let (query, secret) = self.blank.query(key);
+        (query, PendingAnswer { decryptor: self.decryptor, secret })
+    }
+}
+
+/// The secret of a query that has been made, and the place of its key. It decrypts, but cannot encrypt. Wiped when dropped.
+pub struct QuerySecret {
+    plan: Plan,
+    parameters: Parameters,
+    secret: Secret,
+    probe: Probe,
+}
+
+impl QuerySecret {
+    /// Decrypts the answers that some rounds have given to the query, as [`PendingAnswer::open`] does. Rounds with one plan,
+    /// seed and attempt are like the columns of one matrix.
+    ///
+    /// # Errors
+    /// [`AnswerError`] if any answer is not valid for the plan, or is from a round that the query was not made for.
+    pub fn open_each(self, answers: &[(&Decryptor, &[u8])]) -> Result<Vec<Option<Vec<u8>>>, AnswerError> {
+        answers.iter().map(|(decryptor, answer)| decryptor.open(&self, answer)).collect()
     }
 }
 
 /// Decrypts the answer to one query: contains the query's secret and the place of its key. Wiped when dropped.
 pub struct PendingAnswer {
-    round: Arc<Round>,
-    secret: Secret,
-    probe: Probe,
+    decryptor: Decryptor,
+    secret: QuerySecret,
 }
 
 impl PendingAnswer {
@@ -193,48 +234,31 @@ impl PendingAnswer {
     /// # Errors
     /// [`AnswerError`] if the bytes are not a valid answer for this plan.
     pub fn open(self, answer: &[u8]) -> Result<Option<Vec<u8>>, AnswerError> {
-        let phases = self.phases(answer)?;
-        let row_bytes = self.round.plan.shape().row_bytes() as usize;
-        let mut row = Zeroizing::new(vec![0_u8; row_bytes]);
-        for (shard, phases) in (0..).zip(phases.chunks_exact(row_bytes)) {
-            let own = self.probe.shard().ct_eq(&shard);
-            for (byte, phase) in row.iter_mut().zip(phases) {
-                byte.conditional_assign(&(round(*phase, DIGIT_BITS) as u8), own);
-            }
-        }
-        Ok(self.probe.open(&row))
-    }
-
-    /// Decrypts the answer to one word per column: the scaled digit plus the noise.
-    fn phases(&self, answer: &[u8]) -> Result<Zeroizing<Vec<u32>>, AnswerError> {
-        let Round { plan, hint, .. } = &*self.round;
-        let mut words = Zeroizing::new(vec![0; plan.columns()]);
-        unpack(answer, plan.lwe().answer_bits(), &mut words).map_err(|error| match error {
-            PackError::Length => AnswerError::Length { expected: plan.answer_bytes(), found: answer.len() as u64 },
-            PackError::StrayBits => AnswerError::StrayBits,
-        })?;
-        match hint {
-            ClientHint::Full(hint) => {
-                for (word, column) in words.iter_mut().zip(hint.polynomials()) {
-                    *word = word.wrapping_sub(self.secret.inner_product(column));
-                }
-            }
-            ClientHint::Small(groups) => {
-                let products = self.secret.products(Instructions::detect(), groups);
-                for (words, masks) in words.chunks_mut(GROUP_COLUMNS).zip(products.chunks_exact(DIMENSION)) {
-                    for (word, mask) in words.iter_mut().zip(masks) {
-                        *word = word.wrapping_sub(*mask);
-                    }
-                }
-            }
-        }
-        Ok(words)
+        self.decryptor.open(&self.secret, answer)
     }
 }
 
 impl fmt::Debug for Client {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Client").field("plan", &self.round.plan).finish_non_exhaustive()
+        formatter.debug_struct("Client").field("plan", &self.encryptor.plan).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Encryptor {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Encryptor").field("plan", &self.plan).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for BlankQuery {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("BlankQuery(redacted)")
+    }
+}
+
+impl fmt::Debug for QuerySecret {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("QuerySecret(redacted)")
     }
 }
 
@@ -247,122 +271,6 @@ impl fmt::Debug for PreparedQuery {
 impl fmt::Debug for PendingAnswer {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("PendingAnswer(redacted)")
-    }
-}
-
-// The secrets of a query. A secret may encrypt only one message, so both types are consumed when used, wiped, and not
-// `Clone`.
-
-const CONTEXT: &str = "silhouette-pir v1 query";
-
-/// 32 random bytes from which one query is made.
-#[derive(Zeroize, ZeroizeOnDrop)]
-struct QuerySeed([u8; SEED_BYTES]);
-
-impl QuerySeed {
-    /// Draws a seed from the operating system's randomness.
-    fn draw() -> Result<Self, getrandom::Error> {
-        let mut seed = Self([0; SEED_BYTES]);
-        getrandom::fill(&mut seed.0)?;
-        Ok(seed)
-    }
-
-    /// Creates a seed from known bytes, for tests and measurements.
-    #[cfg(any(test, feature = "known-seeds"))]
-    const fn known(bytes: [u8; SEED_BYTES]) -> Self {
-        Self(bytes)
-    }
-
-    /// Derives the secret, and one error per word of the query.
-    fn expand(self, instructions: Instructions, sigma: Sigma, words: usize) -> (Secret, Zeroizing<Vec<i32>>) {
-        let mut hasher = Hasher::new_derive_key(CONTEXT);
-        hasher.update(&self.0);
-        let mut reader = hasher.finalize_xof();
-        hasher.zeroize();
-        let gaussian = RoundedGaussian::new(sigma);
-        let mut uniform = Zeroizing::new([0; SAMPLES_AT_ONCE * size_of::<u64>()]);
-        let mut samples = Zeroizing::new(vec![0; DIMENSION + words]);
-        for samples in samples.chunks_mut(SAMPLES_AT_ONCE) {
-            reader.fill(&mut *uniform);
-            gaussian.sample_all(instructions, uniform.as_chunks().0, samples);
-        }
-        reader.zeroize();
-        let secret = Secret(Zeroizing::new(samples[..DIMENSION].to_vec()));
-        samples.drain(..DIMENSION);
-        (secret, samples)
-    }
-}
-
-/// Number of samples per piece of the expansion.
-const SAMPLES_AT_ONCE: usize = 512;
-
-/// The LWE secret of one query: 1,024 small coefficients.
-struct Secret(Zeroizing<Vec<i32>>);
-
-impl Secret {
-    /// The coefficients.
-    fn coefficients(&self) -> &[i32] {
-        &self.0
-    }
-
-    /// Returns the inner product with a column of the hint, modulo `2^32`.
-    fn inner_product(&self, hint: &[u32]) -> u32 {
-        let products = self.0.iter().zip(hint).map(|(secret, word)| secret.cast_unsigned().wrapping_mul(*word));
-        products.fold(0, u32::wrapping_add)
-    }
-
-    /// Returns the products with these polynomials, 1,024 words each, including those of the padding.
-    fn products(&self, instructions: Instructions, polynomials: &[Spectra]) -> Zeroizing<Vec<u32>> {
-        let mut words = Zeroizing::new(vec![0; polynomials.len() * POLYNOMIALS_AT_ONCE * DIMENSION]);
-        instructions.run(MaskProduct { matrix: polynomials, secret: self.coefficients(), words: &mut words });
-        words
-    }
-
-    /// Adds the message of a switching key to its masks: `g_j s(x^5)` to block `j`.
-    fn add_automorphism(&self, switching_key: &mut [u32]) {
-        let mut image = Zeroizing::new([0; DIMENSION]);
-        substitute(self.0.iter().map(|coefficient| coefficient.cast_unsigned()), AUTOMORPHISM, &mut image);
-        for (digit, block) in switching_key.chunks_exact_mut(DIMENSION).enumerate() {
-            let shift = gadget_shift(digit);
-            for (word, coefficient) in block.iter_mut().zip(&*image) {
-                *word = word.wrapping_add(coefficient << shift);
-            }
-        }
-    }
-}
-
-/// Computes masks: the products of the secret and public polynomials.
-struct MaskProduct<'a> {
-    /// The public matrix or a small hint, as returned by [`spectra`].
-    matrix: &'a [Spectra],
-    secret: &'a [i32],
-    /// The output: 1,024 words for each polynomial of the matrix, including those that are zero.
-    words: &'a mut [u32],
-}
-
-impl Task for MaskProduct<'_> {
-    #[inline(always)]
-    fn run(self, arithmetic: impl Arithmetic) {
-        let mut secret = Spectra::zero();
-        for (index, coefficient) in self.secret.iter().enumerate() {
-            for lane in 0..LANES {
-                secret.set(lane, index, f64::from(*coefficient));
-            }
-        }
-        secret.transform(arithmetic);
-        let mut product = Spectra::zero();
-        let mut halves = Zeroizing::new(vec![[0; LANES]; DIMENSION]);
-        let words = self.words.as_chunks_mut::<DIMENSION>().0.chunks_exact_mut(POLYNOMIALS_AT_ONCE);
-        for (polynomials, words) in self.matrix.iter().zip(words) {
-            product.set_product(arithmetic, polynomials, &secret);
-            product.transform_back(arithmetic);
-            product.to_words(arithmetic, &mut halves);
-            for (number, words) in words.iter_mut().enumerate() {
-                for (word, halves) in words.iter_mut().zip(&*halves) {
-                    *word = whole(halves[2 * number], halves[2 * number + 1]);
-                }
-            }
-        }
     }
 }
 

@@ -181,11 +181,7 @@ impl Spectra {
     #[inline(always)]
     pub(crate) fn transform(&mut self, arithmetic: impl Arithmetic) {
         for place in 0..SECTION {
-            let mut points = [Point::ZERO.load(arithmetic); RADIX];
-            for (point, section) in points.iter_mut().zip(&self.sections) {
-                *point = section.points[place].load(arithmetic);
-            }
-            self.begin(arithmetic, place, points);
+            descend_in_memory(arithmetic, self.across_sections(place), &ROOTS.first);
         }
         for section in 0..RADIX {
             self.finish(arithmetic, section);
@@ -195,7 +191,7 @@ impl Spectra {
     /// The first round for the points `place`, `place + 64`, .. , which hold coefficients.
     #[inline(always)]
     pub(crate) fn begin<A: Arithmetic>(&mut self, arithmetic: A, place: usize, mut points: [Point<A::Vector>; RADIX]) {
-        descend(arithmetic, &mut points, &ROOTS.first);
+        descend(arithmetic, points.each_mut(), &ROOTS.first);
         for (point, section) in points.into_iter().zip(&mut self.sections) {
             section.points[place].store(arithmetic, point);
         }
@@ -206,15 +202,11 @@ impl Spectra {
     pub(crate) fn finish(&mut self, arithmetic: impl Arithmetic, section: usize) -> &[Point<Lanes>; SECTION] {
         let points = &mut self.sections[section].points;
         for place in 0..RADIX {
-            let mut spread = gather(arithmetic, points, place);
-            descend(arithmetic, &mut spread, &ROOTS.second[section]);
-            scatter(arithmetic, spread, points, place);
+            descend_in_memory(arithmetic, across_groups(points, place), &ROOTS.second[section]);
         }
         let roots = &ROOTS.third.as_chunks::<RADIX>().0[section];
         for (group, root) in points.as_chunks_mut::<RADIX>().0.iter_mut().zip(roots) {
-            let mut near = load(arithmetic, group);
-            descend(arithmetic, &mut near, root);
-            store(arithmetic, near, group);
+            descend_in_memory(arithmetic, group.each_mut(), root);
         }
         points
     }
@@ -225,26 +217,22 @@ impl Spectra {
         let Roots { first, second, third } = &*ROOTS;
         for ((section, root), roots) in self.sections.iter_mut().zip(second).zip(third.as_chunks::<RADIX>().0) {
             for (group, root) in section.points.as_chunks_mut::<RADIX>().0.iter_mut().zip(roots) {
-                let mut points = load(arithmetic, group);
-                ascend(arithmetic, &mut points, root);
-                store(arithmetic, points, group);
+                ascend_in_memory(arithmetic, group.each_mut(), root);
             }
             for place in 0..RADIX {
-                let mut points = gather(arithmetic, &section.points, place);
-                ascend(arithmetic, &mut points, root);
-                scatter(arithmetic, points, &mut section.points, place);
+                ascend_in_memory(arithmetic, across_groups(&mut section.points, place), root);
             }
         }
         for place in 0..SECTION {
-            let mut points = [Point::ZERO.load(arithmetic); RADIX];
-            for (point, section) in points.iter_mut().zip(&self.sections) {
-                *point = section.points[place].load(arithmetic);
-            }
-            ascend(arithmetic, &mut points, first);
-            for (point, section) in points.into_iter().zip(&mut self.sections) {
-                section.points[place].store(arithmetic, point);
-            }
+            ascend_in_memory(arithmetic, self.across_sections(place), first);
         }
+    }
+
+    /// The point at this place of each section.
+    #[inline(always)]
+    fn across_sections(&mut self, place: usize) -> [&mut Point<Lanes>; RADIX] {
+        let sections = self.sections.first_chunk_mut::<RADIX>().expect("there are eight sections");
+        sections.each_mut().map(|section| &mut section.points[place])
     }
 
     /// The integers modulo `2^32` of all 1,024 coefficients, after [`Spectra::transform_back`].
@@ -277,47 +265,34 @@ fn round(arithmetic: impl Arithmetic, lanes: &Lanes) -> [u32; LANES] {
     words
 }
 
-#[inline(always)]
-fn load<A: Arithmetic>(arithmetic: A, group: &[Point<Lanes>; RADIX]) -> [Point<A::Vector>; RADIX] {
-    let mut points = [Point::ZERO.load(arithmetic); RADIX];
-    for (point, stored) in points.iter_mut().zip(group) {
-        *point = stored.load(arithmetic);
-    }
-    points
-}
-
-#[inline(always)]
-fn store<A: Arithmetic>(arithmetic: A, points: [Point<A::Vector>; RADIX], group: &mut [Point<Lanes>; RADIX]) {
-    for (point, stored) in points.into_iter().zip(group) {
-        stored.store(arithmetic, point);
-    }
-}
-
 /// Every eighth point of a section.
 #[inline(always)]
-fn gather<A: Arithmetic>(arithmetic: A, section: &[Point<Lanes>; SECTION], place: usize) -> [Point<A::Vector>; RADIX] {
-    let mut points = [Point::ZERO.load(arithmetic); RADIX];
-    for (point, group) in points.iter_mut().zip(section.as_chunks::<RADIX>().0) {
-        *point = group[place].load(arithmetic);
-    }
-    points
+fn across_groups(section: &mut [Point<Lanes>; SECTION], place: usize) -> [&mut Point<Lanes>; RADIX] {
+    let groups = section.as_chunks_mut::<RADIX>().0.first_chunk_mut::<RADIX>().expect("a section has eight groups");
+    groups.each_mut().map(|group| &mut group[place])
 }
 
 #[inline(always)]
-fn scatter<A: Arithmetic>(
-    arithmetic: A,
-    points: [Point<A::Vector>; RADIX],
-    section: &mut [Point<Lanes>; SECTION],
-    place: usize,
-) {
-    for (point, group) in points.into_iter().zip(section.as_chunks_mut::<RADIX>().0) {
-        group[place].store(arithmetic, point);
-    }
+fn descend_in_memory(arithmetic: impl Arithmetic, points: [&mut Point<Lanes>; RADIX], roots: &Triple) {
+    arithmetic.update(
+        points,
+        #[inline(always)]
+        |points| descend(arithmetic, points, roots),
+    );
+}
+
+#[inline(always)]
+fn ascend_in_memory(arithmetic: impl Arithmetic, points: [&mut Point<Lanes>; RADIX], roots: &Triple) {
+    arithmetic.update(
+        points,
+        #[inline(always)]
+        |points| ascend(arithmetic, points, roots),
+    );
 }
 
 /// Three levels of the tree from the top. Written out, so that all points stay in registers.
 #[inline(always)]
-fn descend<A: Arithmetic>(arithmetic: A, points: &mut [Point<A::Vector>; RADIX], roots: &Triple) {
+fn descend<A: Arithmetic>(arithmetic: A, points: [&mut Point<A::Vector>; RADIX], roots: &Triple) {
     let [a, b, c, d, e, f, g, h] = points;
     arithmetic.part(a, e, roots[0]);
     arithmetic.part(b, f, roots[0]);
@@ -335,7 +310,7 @@ fn descend<A: Arithmetic>(arithmetic: A, points: &mut [Point<A::Vector>; RADIX],
 
 /// The same three levels backwards, all numbers doubled at each.
 #[inline(always)]
-fn ascend<A: Arithmetic>(arithmetic: A, points: &mut [Point<A::Vector>; RADIX], roots: &Triple) {
+fn ascend<A: Arithmetic>(arithmetic: A, points: [&mut Point<A::Vector>; RADIX], roots: &Triple) {
     let [a, b, c, d, e, f, g, h] = points;
     arithmetic.join(a, b, roots[3]);
     arithmetic.join(c, d, roots[4]);

@@ -133,18 +133,30 @@ fn compare_digits(slices: &[Slice; BITS], tables: &mut DigitTables) {
 /// the entries of the tables.
 #[inline(always)]
 fn count_reached(thresholds: &[u64], tables: &DigitTables) -> [Slice; MAGNITUDE_BITS] {
+    // Thresholds in the tail begin with digits that are all ones, a third of all digits. A number can reach them only if
+    // it begins in the same way, and entry `k` says where `k` digits do.
+    let mut begins_with_ones = [[u64::MAX; WORDS]; BITS / DIGIT_BITS];
+    for (digits, at_least) in (1..begins_with_ones.len()).zip(tables.iter().rev()) {
+        begins_with_ones[digits] =
+            combine(begins_with_ones[digits - 1], at_least[DIGIT_VALUES - 1], |higher, digit| higher & digit);
+    }
     // Thresholds ascend, and counting up in a Gray code flips one bit in each step.
     let mut count = [[0; WORDS]; MAGNITUDE_BITS];
     for (number, threshold) in (1_u32..).zip(thresholds) {
+        // Doubled, so that the sign does not matter.
+        let mut digits = threshold << 1;
+        let ones = digits.leading_ones() as usize / DIGIT_BITS;
         let mut reached = [u64::MAX; WORDS];
-        for (place, at_least) in tables.iter().enumerate() {
-            // Doubled, so that the sign does not matter.
-            let digit = ((threshold << 1) >> (place * DIGIT_BITS)) as usize % DIGIT_VALUES;
+        for at_least in &tables[..tables.len() - ones] {
+            let digit = digits as usize % DIGIT_VALUES;
+            digits >>= DIGIT_BITS;
             reached = array::from_fn(|word| at_least[digit + 1][word] | (at_least[digit][word] & reached[word]));
         }
+        reached = combine(reached, begins_with_ones[ones], |lower, higher| lower & higher);
         let flipped = &mut count[number.trailing_zeros() as usize];
         *flipped = combine(*flipped, reached, |bit, reached| bit ^ reached);
     }
+    begins_with_ones.zeroize();
     for place in (0..MAGNITUDE_BITS - 1).rev() {
         count[place] = combine(count[place], count[place + 1], |gray, higher| gray ^ higher);
     }

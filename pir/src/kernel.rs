@@ -10,6 +10,9 @@ mod avx2;
 #[cfg(target_arch = "x86_64")]
 #[expect(unsafe_code, reason = "vectors are loaded and stored by address")]
 mod avx512;
+#[cfg(target_arch = "aarch64")]
+#[expect(unsafe_code, reason = "vectors are loaded and stored by address, and multiplied in assembly")]
+mod dot_product;
 
 use crate::instructions::Instructions;
 
@@ -30,7 +33,10 @@ pub(crate) type Words = [u32; QUAD_ROWS];
 
 impl Instructions {
     /// Arranges a query's words in the order that [`Instructions::multiply`] expects, four rows at a time.
-    #[cfg_attr(not(target_arch = "x86_64"), expect(unused_variables, reason = "the portable kernel does nothing here"))]
+    #[cfg_attr(
+        not(any(target_arch = "x86_64", target_arch = "aarch64")),
+        expect(unused_variables, reason = "the portable kernel does nothing here")
+    )]
     pub(crate) fn arrange(self, query: &mut [Words]) {
         match self {
             Self::Portable => (),
@@ -38,12 +44,17 @@ impl Instructions {
             Self::Avx2(avx2) => avx2.arrange(query),
             #[cfg(target_arch = "x86_64")]
             Self::Avx512(avx512) => avx512.arrange(query),
+            #[cfg(target_arch = "aarch64")]
+            Self::DotProduct(dot_product) => dot_product.arrange(query),
         }
     }
 
     /// Adds the product of an arranged query and rows of a tile to the sums. Meanwhile it prefetches the rows that are
     /// needed `next`, which should be at most half as many.
-    #[cfg_attr(not(target_arch = "x86_64"), expect(unused_variables, reason = "the portable kernel cannot prefetch"))]
+    #[cfg_attr(
+        not(any(target_arch = "x86_64", target_arch = "aarch64")),
+        expect(unused_variables, reason = "the portable kernel cannot prefetch")
+    )]
     pub(crate) fn multiply(self, query: &[Words], rows: &[Quad], next: &[Quad], sums: &mut Sums) {
         match self {
             Self::Portable => multiply(query, rows, sums),
@@ -51,6 +62,8 @@ impl Instructions {
             Self::Avx2(avx2) => avx2.multiply(query, rows, next, sums),
             #[cfg(target_arch = "x86_64")]
             Self::Avx512(avx512) => avx512.multiply(query, rows, next, sums),
+            #[cfg(target_arch = "aarch64")]
+            Self::DotProduct(dot_product) => dot_product.multiply(query, rows, next, sums),
         }
     }
 
@@ -62,16 +75,18 @@ impl Instructions {
             Self::Avx2(avx2) => avx2.multiply_alone(query, rows, sums),
             #[cfg(target_arch = "x86_64")]
             Self::Avx512(avx512) => avx512.multiply_alone(query, rows, sums),
+            #[cfg(target_arch = "aarch64")]
+            Self::DotProduct(dot_product) => dot_product.multiply_alone(query, rows, sums),
         }
     }
 }
 
 /// The length of a cache line.
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 const LINE_BYTES: usize = 64;
 
 /// Returns the address of each cache line of these rows.
-#[cfg(target_arch = "x86_64")]
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 fn lines(rows: &[Quad]) -> impl Iterator<Item = *const i8> {
     rows.as_flattened().as_flattened().as_chunks::<LINE_BYTES>().0.iter().map(|line| line.as_ptr().cast())
 }
@@ -153,25 +168,42 @@ mod tests {
         }
     }
 
-    /// Each kernel against the portable one. A kernel that this machine lacks is reported, not skipped silently.
-    #[test]
-    fn all_kernels_give_the_same_sums() {
-        let extremes = [0, 1, 0x7fff, 0x8000, 0xffff, 0x7fff_ffff, 0x8000_0000, 0x8000_8000, 0xffff_8000, u32::MAX];
-        let mut inputs: Vec<Input> =
-            [0, 1, 2, 3, 63, 64, 65, 500, 3_000].iter().map(|quads| Input::random(*quads, *quads as u64)).collect();
-        for word in extremes {
+    /// Compares a kernel with the portable one, on random inputs and on those where a split word carries.
+    fn compare(name: &str, instructions: Instructions) {
+        let halves = [0, 1, 0x7fff, 0x8000, 0xffff, 0x7fff_ffff, 0x8000_0000, 0x8000_8000, 0xffff_8000, u32::MAX];
+        let digits = [0x7f, 0x80, 0x7f7f_7f7f, 0x7f7f_7f80, 0x8080_8080];
+        let mut inputs: Vec<Input> = [0, 1, 2, 3, 31, 32, 33, 63, 64, 65, 500, 3_000]
+            .iter()
+            .map(|quads| Input::random(*quads, *quads as u64))
+            .collect();
+        for word in halves.into_iter().chain(digits) {
             for byte in [0x80, 0x7f, 0xff, 0] {
                 inputs.push(Input::of(70, || word, || byte));
             }
         }
-        for (name, instructions) in Instructions::every_set() {
-            for (number, input) in inputs.iter().enumerate() {
-                assert!(
-                    input.multiply(instructions) == input.multiply(Instructions::Portable),
-                    "{name}, input {number}"
-                );
-            }
-            eprintln!("{name}: {} inputs", inputs.len());
+        for (number, input) in inputs.iter().enumerate() {
+            assert!(input.multiply(instructions) == input.multiply(Instructions::Portable), "{name}, input {number}");
         }
+        eprintln!("{name}: {} inputs", inputs.len());
+    }
+
+    /// A kernel that this machine lacks is reported, not skipped silently.
+    #[test]
+    fn all_kernels_give_the_same_sums() {
+        for (name, instructions) in Instructions::every_set() {
+            compare(name, instructions);
+        }
+    }
+
+    #[test]
+    #[cfg(target_arch = "aarch64")]
+    #[ignore = "fails on a processor without dot products: make test-arm"]
+    fn the_kernel_for_arm_is_chosen_and_gives_the_portable_sums() {
+        let chosen = Instructions::detect();
+        assert!(
+            matches!(chosen, Instructions::DotProduct(_)),
+            "{chosen:?} was chosen, not the kernel with dot products"
+        );
+        compare("ARM's dot products", chosen);
     }
 }

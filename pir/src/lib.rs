@@ -78,13 +78,15 @@ mod plan;
 mod ring_packing;
 
 pub use answer::QueryError;
-pub use client::{AnswerError, Client, ClientError, PendingAnswer, PreparedQuery};
+pub use client::{
+    AnswerError, BlankQuery, Client, ClientError, Decryptor, Encryptor, PendingAnswer, PreparedQuery, QuerySecret,
+};
 pub use database::Database;
 pub use hint::{Hint, HintError, hint_digest, hint_hasher};
 pub use hint_size::HintSize;
 pub use lwe::{LweParameters, LweParametersError, Sigma};
 pub use noise::CORRECTNESS_BITS;
-pub use plan::{MAX_QUERY_BYTES, Method, Plan, PlanError, choose_method, padded_lookups};
+pub use plan::{MAX_QUERY_BYTES, Method, Plan, PlanError, choose_method, choose_method_for_rounds, padded_lookups};
 pub use silhouette_okvs as okvs;
 
 #[cfg(test)]

@@ -194,7 +194,14 @@ impl Plan {
     /// Returns how many queries may go in one call to a node: at most 64, and no more than fit into
     /// [`MAX_QUERY_BYTES`]. The same holds for their answers, unless there is only one.
     pub fn queries_per_call(&self) -> usize {
-        (MAX_QUERY_BYTES / self.query_bytes().max(self.answer_bytes()).max(1)).clamp(1, 64) as usize
+        self.queries_per_call_to(1)
+    }
+
+    /// Same as [`Plan::queries_per_call`], if this many rounds answer each query. A call has at most 128 answers.
+    pub fn queries_per_call_to(&self, rounds: usize) -> usize {
+        let answer_bytes = self.answer_bytes().saturating_mul(rounds as u64);
+        let by_bytes = MAX_QUERY_BYTES / self.query_bytes().max(answer_bytes).max(1);
+        (by_bytes as usize).min(128 / rounds.max(1)).clamp(1, 64)
     }
 
     /// Returns the dimensions of the encoding.
@@ -318,8 +325,16 @@ pub const fn padded_lookups(keys: u64, expected_lookups: u32) -> u64 {
 ///
 /// It does not matter whether the client already has the hint: otherwise its requests would reveal its history.
 pub fn choose_method(plan: &Plan, lookups: u64, downloads_allowed: bool) -> Method {
-    let queries = plan.client_bytes(lookups);
-    if downloads_allowed && u128::from(plan.encoding_bytes()) <= queries { Method::Download } else { Method::Queries }
+    choose_method_for_rounds(plan, 1, lookups, downloads_allowed)
+}
+
+/// Same as [`choose_method`], for several rounds with this plan that all answer each query.
+pub fn choose_method_for_rounds(plan: &Plan, rounds: usize, lookups: u64, downloads_allowed: bool) -> Method {
+    let (rounds, lookups) = (rounds as u128, u128::from(lookups));
+    let received = u128::from(plan.hint_bytes()) + lookups * u128::from(plan.answer_bytes());
+    let queries = lookups * u128::from(plan.query_bytes()) + rounds * received;
+    let download = rounds * u128::from(plan.encoding_bytes());
+    if downloads_allowed && download <= queries { Method::Download } else { Method::Queries }
 }
 
 /// Number of rows whose squares cannot add up to `2^32`: each square is at most `2^14`.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
 use silhouette_pir::okvs::{CellSeed, HashSeed, RowLayout, Shape, ValueLayout, encode, public_capacity};
-use silhouette_pir::{Client, Database, Hint, HintSize, LweParameters, Plan, Sigma};
+use silhouette_pir::{Client, Database, Decryptor, Encryptor, Hint, HintSize, LweParameters, Plan, Sigma};
 
 /// A round of `pairs` pairs, and how many lookups are made in it.
 #[derive(Clone, Copy)]
@@ -184,4 +184,27 @@ fn lookups_in_the_longest_shards_are_right() {
     });
     assert!(rounds[0].plan.shape().rows_per_shard() > 80_000 && rounds[1].plan.shape().rows_per_shard() > 250_000);
     assert_eq!(run(&rounds), (120, 0));
+}
+
+#[test]
+fn one_query_opens_all_rounds_with_its_parameters_and_needs_no_hint() {
+    let (one, key) = (NonZeroUsize::MIN, 17_u64.to_le_bytes());
+    for hint_size in [HintSize::Full, HintSize::Small] {
+        let plan = Plan::with_hint_size(1_024, ValueLayout::Fixed { bytes: 8 }, 1, hint_size).expect("plans");
+        let rounds = [1, 2].map(|round| {
+            let pairs: Vec<_> = (0..100_u64).map(|key| (key.to_le_bytes(), [round; 8])).collect();
+            let (hash_seed, cell_seed) = (HashSeed::from_bytes([7; 32]), CellSeed::from_bytes([round; 32]));
+            let accept = |encoding: &_| plan.accepts(encoding, one);
+            let encoding = encode(&pairs, plan.shape(), &hash_seed, &cell_seed, one, accept).expect("encodes");
+            (*encoding.parameters(), Database::new(&plan, &encoding, one).expect("fits"))
+        });
+        let blank = Encryptor::new(plan, rounds[0].0).expect("fits").prepare().expect("randomness");
+        let (query, secret) = blank.query(&key);
+        let [first, second] = rounds.each_ref().map(|(_, database)| database.answer(&query).expect("a query"));
+        let [of_first, of_second] =
+            rounds.map(|(parameters, database)| Decryptor::new(plan, parameters, database.hint(one)).expect("fits"));
+        // The last answer meets the hint of another round.
+        let values = secret.open_each(&[(&of_first, &first), (&of_second, &second), (&of_first, &second)]);
+        assert_eq!(values, Ok(vec![Some(vec![1; 8]), Some(vec![2; 8]), None]));
+    }
 }

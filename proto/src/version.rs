@@ -58,6 +58,8 @@ pub enum Feature {
     HashedLists,
     /// A rollback is one checked entry, and the entry that attaches a manifest also prunes the series.
     AtomicSeries,
+    /// The parts of a hashed list can have one public seed, so that all of them answer the same query.
+    SharedQueries,
 }
 
 impl Feature {
@@ -88,7 +90,7 @@ impl Feature {
             // Silhouette 0.5.
             Self::PeerInstances | Self::HashedLists => 6,
             // Silhouette 0.6.
-            Self::AtomicSeries => 7,
+            Self::AtomicSeries | Self::SharedQueries => 7,
         }
     }
 

@@ -90,7 +90,7 @@ def test_a_list_that_is_not_hashed_is_checked_byte_for_byte(client: Client) -> N
     assert results == (Listed("tea", 2.0), Unlisted(), Listed(b"\xff", 0.0))
 
 
-@pytest.mark.parametrize("kind", ["text", "hex", "host", "domain"])
+@pytest.mark.parametrize("kind", ["text", "hex", "host", "domain", "url", "ip"])
 def test_known_keys_get_their_known_verdicts_in_one_check(client: Client, kind: Any) -> None:
     cases = [case for case in json.loads(KNOWN_ANSWERS.read_text())["keys"] if case["kind"] == kind]
     series = client.series(f"checked-{kind}")

@@ -34,13 +34,15 @@ KNOWN_ANSWERS = Path(__file__).parents[2] / "lists/tests/known-answers.json"
 FEED = "# id,url,score\n1,https://a.example/,7\n2,https://b.example/,9\n"
 
 
-@pytest.mark.parametrize("kind", ["text", "hex", "host", "domain"])
+@pytest.mark.parametrize("kind", ["text", "hex", "host", "domain", "url", "ip"])
 def test_typed_keys_match_their_known_normal_forms(client: Client, kind: Any) -> None:
     cases = [case for case in json.loads(KNOWN_ANSWERS.read_text())["keys"] if case["kind"] == kind]
     assert cases
     series = client.series(f"known-{kind}")
     for case in cases:
-        if case["normal"] is None:
+        # A range is an entry, although readers cannot ask for it.
+        is_range = kind == "ip" and case["typed"] in ("192.0.2.0/24", "2001:db8::/32", "192.0.2.1-192.0.2.9")
+        if case["normal"] is None and not is_range:
             with pytest.raises(InvalidKeyError):
                 series.publish_hashed([case["typed"]], keys=kind)
     valid = [case for case in cases if case["normal"] is not None]

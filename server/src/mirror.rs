@@ -221,17 +221,17 @@ impl Mirror {
         name: &RoundName,
         old_lists: OldLists,
     ) -> Result<MirroredRound, ApiError> {
-        let not_found = || ApiError::NotMirrored { round: name.clone() };
+        let not_found = |is_excluded| ApiError::NotMirrored { round: name.clone(), is_excluded };
         if let RoundName::Id(id) = name {
             caller.facts().round(id);
             caller.check_round_id(id)?;
             if !self.chosen.cover_round(id.as_str()) {
-                return Err(not_found());
+                return Err(not_found(true));
             }
         }
         let may_see = |id: &RoundId| caller.may_see(id);
         let found = self.find(|catalogue| catalogue.round(name, old_lists, Instant::now(), may_see)).await;
-        found.unwrap_or_else(|| Err(not_found()))
+        found.unwrap_or_else(|| Err(not_found(false)))
     }
 
     /// The newest round of a series that the mirror holds.
@@ -244,7 +244,10 @@ impl Mirror {
         caller.check_series(series)?;
         let may_see = |id: &RoundId| caller.may_see(id);
         let found = self.find(|catalogue| catalogue.newest_round(series, old_lists, Instant::now(), may_see)).await;
-        found.unwrap_or_else(|| Err(ApiError::SeriesNotMirrored { series: series.clone() }))
+        found.unwrap_or_else(|| {
+            let is_excluded = !self.chosen.cover_round(&format!("{series}/1"));
+            Err(ApiError::SeriesNotMirrored { series: series.clone(), is_excluded })
+        })
     }
 
     /// Whether a list may not be the current one of its series: a confirmation is overdue, a newer list is not copied

@@ -27,7 +27,8 @@ pub(crate) enum SealError {
 }
 
 /// Draws seeds for an entry that may seal a round. They leave the leader only with that entry, which follows all
-/// publications of the round, so no worker can choose its publication with them in view.
+/// publications of the round, so no worker can choose its publication with them in view. The parts of a
+/// list may share a public seed, since their keys are only the numbers of buckets.
 pub(crate) fn draw_seeds() -> Result<Seeds, getrandom::Error> {
     let mut bytes = Zeroizing::new([[0; 32]; 2]);
     getrandom::fill(bytes.as_flattened_mut())?;

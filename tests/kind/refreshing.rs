@@ -1,4 +1,5 @@
-//! The example with a public list: its source changes, serves an error page and recovers, while strangers look keys up.
+//! The example with a public list: it gets a second source and allowed entries. Then its first source changes, serves an error
+//! page and recovers, while strangers look keys up.
 
 use std::{
     convert::Infallible,
@@ -22,6 +23,7 @@ use tokio::time::sleep;
 use crate::mirroring::PAUSE;
 
 const READERS: usize = 4;
+const FRESH: [&str; 2] = ["True", "Fresh"];
 /// Each version of the list has one of these names. They are numbered from 1.
 const MARKERS: [&str; 3] = ["first.example", "second.example", "third.example"];
 const ERROR_PAGE: &str = "<!doctype html>\n<html><body><h1>Down for maintenance</h1></body></html>\n";
@@ -32,14 +34,44 @@ fn hosts(version: usize) -> String {
     names.map(|name| ["0.0.0.0 ", &name, "\n"].concat()).collect()
 }
 
-/// Applies the example with this source and key. Its schedule would start a job in the middle of a test that runs on the hour.
-async fn apply_example(sandbox: &Sandbox, source: &ListSource, key: &SigningKey) -> Result<()> {
-    let file = format!("--from-file={}", sandbox.write("signing.key", &key.to_pem())?.display());
-    sandbox.kubectl(&["create", "secret", "generic", "blocklist-key", &file]).await?;
+/// Applies the example with this key, and with these fields in place of its URL. Its schedule would start a job in the middle of
+/// a test that runs on the hour.
+async fn apply_example(sandbox: &Sandbox, key: &SigningKey, fields: &[&str]) -> Result<()> {
     let example = fs::read_to_string(root().join("deploy/examples/public-list.yaml"))?;
     let example = Regex::new("publicKey: .*")?.replace(&example, format!("publicKey: {}", key.public_key()));
-    let (before, after) = example.split_once("https://feeds.example/hosts.txt").context("it has another URL")?;
-    sandbox.create(&[before, &source.url, after].concat().replace("@hourly", "@yearly")).await
+    let (before, after) = example.split_once("url: https://feeds.example/hosts.txt").context("it has another URL")?;
+    let example = [before, &fields.join("\n      "), after].concat().replace("@hourly", "@yearly");
+    let file = format!("--filename={}", sandbox.write("example.yaml", &example)?.display());
+    sandbox.kubectl(&["apply", "--server-side", &file]).await.map(drop)
+}
+
+/// Adds a table whose URL is in a Secret, and frees a name of each source, all with one apply.
+async fn add_a_source_and_allow_entries(
+    sandbox: &Sandbox,
+    source: &ListSource,
+    key: &SigningKey,
+    series: &Series,
+) -> Result<()> {
+    let listed = async || {
+        let found = series.get_many(["site8.example", "site9.example", "bad.example", "good.example"]).await?;
+        anyhow::Ok(found.matched.iter().map(Option::is_some).collect::<Vec<_>>())
+    };
+    ensure!(listed().await? == [true, true, false, false], "the first list has other entries");
+    let first = published(&until_listed(sandbox, FRESH, |_| true).await?);
+
+    sandbox.write(ListSource::TABLE, "id,name\n1,bad.example\n2,good.example\n")?;
+    sandbox
+        .kubectl(&["create", "secret", "generic", "table", &format!("--from-literal=url={}", source.table_url)])
+        .await?;
+    let sources = format!("sources: {}", json!([{ "url": source.url }, { "secretName": "table", "column": "name" }]));
+    apply_example(sandbox, key, &[&sources, "allow: ['@@||site9.example^', good.example]"]).await?;
+    until_listed(sandbox, FRESH, |list| published(list) > first).await?;
+    within(TIME_LIMIT, "the list has both sources without the allowed names", async || {
+        let listed = listed().await?;
+        ensure!(listed == [true, false, true, false], "the verdicts are {listed:?}");
+        Ok(())
+    })
+    .await
 }
 
 /// Looks keys up until a lookup fails or is wrong, and records the version that each one has read.
@@ -86,6 +118,10 @@ fn list_status(cluster: &Value) -> &Value {
     &cluster["status"]["lists"][0]
 }
 
+fn published(list: &Value) -> Option<String> {
+    list["lastPublishedTime"].as_str().map(str::to_owned)
+}
+
 /// Waits until `ListsFresh` has this status and reason, and the list's status meets a condition. Returns the latter.
 async fn until_listed(sandbox: &Sandbox, fresh: [&str; 2], is_met: impl Fn(&Value) -> bool) -> Result<Value> {
     let has_both = |cluster: &Value| {
@@ -104,8 +140,6 @@ async fn described_status(sandbox: &Sandbox) -> Result<String> {
 }
 
 async fn change_break_and_repair_the_source(sandbox: &Sandbox, last_read: &[AtomicUsize]) -> Result<()> {
-    const FRESH: [&str; 2] = ["True", "Fresh"];
-    let published = |list: &Value| list["lastPublishedTime"].as_str().map(str::to_owned);
     let first = published(&until_listed(sandbox, FRESH, |_| true).await?);
     until_all_read(last_read, 1).await?;
 
@@ -141,7 +175,9 @@ async fn change_break_and_repair_the_source(sandbox: &Sandbox, last_read: &[Atom
 async fn readers_get_the_last_good_list_while_its_source_changes_fails_and_recovers() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     let (source, key) = (ListSource::start(&sandbox, &hosts(1))?, SigningKey::generate()?);
-    apply_example(&sandbox, &source, &key).await?;
+    let file = format!("--from-file={}", sandbox.write("signing.key", &key.to_pem())?.display());
+    sandbox.kubectl(&["create", "secret", "generic", "blocklist-key", &file]).await?;
+    apply_example(&sandbox, &key, &[&format!("url: {}", source.url)]).await?;
     sandbox.settled(1).await?;
     sandbox.until_reported("ListsFresh", "Fresh", "").await?;
     let (cluster, shown) = (sandbox.get("slc/demo").await?, sandbox.plugin(&["status", NAME]).await?);
@@ -154,6 +190,7 @@ async fn readers_get_the_last_good_list_while_its_source_changes_fails_and_recov
         within(TIME_LIMIT, "the mirror has the first list", async || Ok(series.newest().await?)).await?;
         readers.push(series);
     }
+    add_a_source_and_allow_entries(&sandbox, &source, &key, &readers[0]).await?;
     let last_read: [AtomicUsize; READERS] = Default::default();
     let lookups = readers.iter().zip(&last_read).map(|(series, last_read)| keep_reading(series, last_read));
     tokio::select! {

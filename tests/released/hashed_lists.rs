@@ -81,8 +81,11 @@ pub(crate) async fn an_old_node_gets_no_entry_about_hashed_lists(released: Versi
     let attach = v1::AttachManifestRequest { round_uid: round_uid.clone(), manifest: "m".into(), ..Default::default() };
     ensure!(refused(leader.rounds.attach_manifest(attach).await)?.reason == "INVALID_REQUEST");
     let delete = v1::DeleteRoundRequest { round_uid, unless_in_service: true, ..Default::default() };
-    leader.rounds.delete_round(delete).await?;
-    ensure!(cluster.node(old).wire()?.list().await?.is_empty(), "the old node has not applied the deletion");
+    ensure!(refused(leader.rounds.delete_round(delete.clone()).await)?.reason == "LIST_IN_SERVICE");
+    // The leader checks both conditions, and logs a plain deletion.
+    let only_if_kept_uid = client.series("daily").publish([(KEY, "")]).await?.round.uid.to_string();
+    leader.rounds.delete_round(v1::DeleteRoundRequest { only_if_kept_uid, ..delete }).await?;
+    ensure!(cluster.node(old).wire()?.list().await?.len() == 1, "the old node has not applied the deletion");
     States::new([7; 32]).are_equal(&cluster).await?;
     cluster.passed();
     Ok(())

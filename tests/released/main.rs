@@ -10,6 +10,7 @@ mod grpc_clients;
 mod hashed_lists;
 mod known_faults;
 mod mixed_versions;
+mod new_kinds;
 mod older_cluster_version;
 mod series;
 mod signed_lists;
@@ -55,6 +56,8 @@ mod with_0_5 {
         series::a_mirror_outlasts_a_cluster_of_the_other_version,
         signed_lists::signed_lists_are_published_and_rolled_back_under_a_leader_of_each_version,
         signed_lists::a_signed_list_in_parts_survives_an_update_going_back_and_the_upgrade,
+        new_kinds::old_mirrors_serve_the_new_kinds_and_old_readers_give_no_wrong_verdict,
+        signed_lists::old_readers_and_mirrors_use_a_list_whose_parts_share_queries,
         graph_workers::a_released_and_a_current_worker_agree_and_share_a_run,
     );
 }

@@ -2,10 +2,17 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use silhouette_client::{Client, Mode, Traffic};
 use silhouette_harness::{
-    binaries::Version, cluster::Cluster, configuration::Configuration, control::Control, node::Node,
+    binaries::Version,
+    cluster::Cluster,
+    configuration::Configuration,
+    control::Control,
+    node::Node,
     waiting::eventually,
+    wire::{self, refused},
 };
+use silhouette_proto::v1;
 use silhouette_tests::system::states::States;
 
 use super::{
@@ -78,6 +85,21 @@ impl Deployment {
         Ok(())
     }
 
+    /// What a current reader moves for one key at this server.
+    async fn traffic(&self, server: &Node) -> Result<Traffic> {
+        let client =
+            Client::builder().endpoint(server.addresses().client.to_string()).discover_members(false).build()?;
+        let series = client.series(SERIES).verified_by([self.public_key.parse()?])?;
+        Ok(series.get_many(["unlisted.example"]).mode(Mode::Pir).await?.answers.traffic())
+    }
+
+    /// Checks that each part has a seed of its own, and so takes its own query.
+    async fn queries_each_part(&self) -> Result<()> {
+        let (traffic, parts) = (self.traffic(self.cluster.node(0)).await?, self.parts().await?);
+        ensure!(parts > 1 && traffic.queries == parts as u64, "{parts} parts: {traffic:?}");
+        Ok(())
+    }
+
     async fn all_serve(&self, day: &str) -> Result<()> {
         self.cluster.settled().await?;
         for node in self.cluster.nodes() {
@@ -135,12 +157,14 @@ pub(crate) async fn a_signed_list_in_parts_survives_an_update_going_back_and_the
     cluster.control().run(&["cluster", "limits", SMALL_ROUNDS]).await?.succeeded()?;
     let mut deployment = Deployment::new(cluster, released, [0, 1]).await?;
     deployment.publish(released, &["first"]).await?;
-    ensure!(deployment.parts().await? > 1, "the list has one part");
+    deployment.queries_each_part().await?;
 
     deployment.restart_as(Version::Current).await?;
     deployment.publish(Version::Current, &["updated", "mistake"]).await?;
     deployment.roll_back(Version::Current, "updated").await?;
     deployment.publish(Version::Current, &["mistake"]).await?;
+    deployment.queries_each_part().await.context("before the upgrade")?;
+    shares_no_seed(&deployment.cluster).await?;
 
     deployment.restart_as(released).await?;
     deployment.all_serve("mistake").await.context("after going back")?;
@@ -152,6 +176,36 @@ pub(crate) async fn a_signed_list_in_parts_survives_an_update_going_back_and_the
     eventually("the cluster is upgraded", async || control.run(&upgrade).await?.succeeded()).await?;
     deployment.roll_back(Version::Current, "updated").await?;
     deployment.take_turns().await.context("after the upgrade")?;
+    deployment.passed();
+    Ok(())
+}
+
+/// Checks that nodes below cluster version 7 neither send nor accept the fields for shared seeds.
+async fn shares_no_seed(cluster: &Cluster) -> Result<()> {
+    let mut node = cluster.node(0).wire()?;
+    let listed = node.rounds.list_rounds(v1::ListRoundsRequest::default()).await?.into_inner();
+    let has_own_seed = |round: &v1::Round| round.spec.as_ref().is_some_and(|spec| spec.seed_of_uid.is_empty());
+    ensure!(listed.cluster_version == 0 && listed.rounds.iter().all(has_own_seed), "{listed:?}");
+    let spec = v1::RoundSpec { hashed: true, seed_of_uid: listed.rounds[0].round_uid.clone(), ..wire::spec(1) };
+    let refusal = refused(node.start(&format!("{SERIES}/1000000"), spec).await)?;
+    ensure!(refusal.message.contains("cluster upgrade"), "{refusal:?}");
+    Ok(())
+}
+
+pub(crate) async fn old_readers_and_mirrors_use_a_list_whose_parts_share_queries(released: Version) -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    cluster.control().run(&["cluster", "limits", SMALL_ROUNDS]).await?.succeeded()?;
+    let deployment = Deployment::new(cluster, released, [0, 0]).await?;
+    deployment.publish(Version::Current, &["shared"]).await?;
+    let (parts, at_node) = (deployment.parts().await? as u64, deployment.traffic(deployment.cluster.node(0)).await?);
+    ensure!(parts > 1 && at_node.queries == 1, "{parts} parts: {at_node:?}");
+    // The old mirror needs the same query again for each further part.
+    for (mirror, copies) in deployment.mirrors.iter().zip([parts, 1]) {
+        let traffic = deployment.traffic(mirror).await?;
+        ensure!((traffic.queries, traffic.bytes_sent) == (1, copies * at_node.bytes_sent), "{traffic:?}");
+    }
+    deployment.publish(released, &["separate"]).await?;
+    deployment.queries_each_part().await?;
     deployment.passed();
     Ok(())
 }

@@ -1,17 +1,15 @@
 //! A list that exceeds a round gets parts by itself. Readers treat all parts alike, and get all of one list or an error.
 
-use std::{collections::BTreeMap, fs, sync::Arc};
+mod shared_queries;
+
+use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use bytes::Bytes;
-use parking_lot::Mutex;
-use prost::Message as _;
 use silhouette_client::{
-    Limits, Mode, PublishStep, Reason, Series,
+    Limits, PublishStep, Reason, Series,
     lists::{KeyKind, List, ListBuilder, SigningKey},
 };
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Control};
-use silhouette_proto::v1::QueryResponse;
 use silhouette_tests::system::relay::{Interference, Relay};
 use tokio::sync::oneshot;
 
@@ -20,7 +18,7 @@ use crate::a_hashed_list_survives_its_publisher::take_all_memory;
 const KEYS: u32 = 1_500;
 
 /// A list of `key-0` and so on, all with this value.
-fn keys_with(value: &str) -> Result<List> {
+pub(crate) fn keys_with(value: &str) -> Result<List> {
     let mut list = ListBuilder::new(KeyKind::Text)?;
     for number in 0..KEYS {
         list.add(format!("key-{number}").as_bytes(), value.as_bytes())?;
@@ -28,12 +26,12 @@ fn keys_with(value: &str) -> Result<List> {
     Ok(list.finish()?)
 }
 
-async fn set_round_limit(cluster: &Cluster, bytes: u64) -> Result<()> {
+pub(crate) async fn set_round_limit(cluster: &Cluster, bytes: u64) -> Result<()> {
     cluster.client()?.cluster().set_limits(&Limits::from([("max_bytes_per_round".to_owned(), bytes)])).await?;
     Ok(())
 }
 
-/// Makes rounds so small that a list of [`keys_with`] a short value takes two or three.
+/// Makes rounds so small that a list of [`keys_with`] a short value takes several.
 async fn limit_rounds(cluster: &Cluster) -> Result<()> {
     set_round_limit(cluster, 16_000).await
 }
@@ -78,45 +76,6 @@ async fn parts_are_published_pruned_and_rolled_back_as_one_list() -> Result<()> 
     ensure!(value_of_all(&reader).await? == "2");
     series.delete().await?;
     ensure!(series.rounds().await?.is_empty());
-    cluster.passed();
-    Ok(())
-}
-
-/// Counts the calls for hints, and the queries in each round.
-#[derive(Clone, Default)]
-struct Counter(Arc<Mutex<BTreeMap<String, u32>>>);
-
-impl Interference for Counter {
-    fn replace(&mut self, method: &str, message: Bytes) -> Bytes {
-        let response =
-            Some(message.clone()).filter(|_| method == "Query").and_then(|bytes| QueryResponse::decode(bytes).ok());
-        let name =
-            response.and_then(|response| response.shape).map_or_else(|| method.to_owned(), |shape| shape.round_uid);
-        *self.0.lock().entry(name).or_default() += 1;
-        message
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn every_key_takes_one_query_in_every_part_and_hints_are_fetched_once() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::short_times()).await?;
-    set_round_limit(&cluster, 6_000).await?;
-    let list = cluster.client()?.series("leaked").publish_hashed(keys_with("1")?).await?.round;
-    ensure!(list.parts.len() + 1 > 4, "the parts would fit a cache of four rounds even if each took a place");
-    let counter = Counter::default();
-    let relay = Relay::start(&cluster.endpoints()[0], counter.clone()).await?;
-    let series = relay.client()?.series("leaked");
-    series.get_many(["first"]).mode(Mode::Pir).await?;
-
-    let once = list.parts.iter().chain([&list.uid]).map(ToString::to_string).chain(["GetShape".to_owned()]);
-    let once: BTreeMap<_, _> = once.map(|name| (name, 1)).collect();
-    for (key, is_listed) in [("key-1", true), ("key-2", true), ("key-3", true), ("absent", false)] {
-        counter.0.lock().clear();
-        let found = series.get_many([key]).mode(Mode::Pir).await?.answers;
-        ensure!(found.values()[0].is_some() == is_listed && found.traffic().queries == list.parts.len() as u64 + 1);
-        let calls = counter.0.lock().clone();
-        ensure!(calls == once, "{key}: {calls:?}");
-    }
     cluster.passed();
     Ok(())
 }

@@ -38,7 +38,8 @@ async fn readers_download_the_pairs_and_queries_are_refused() -> Result<()> {
     let encoding_digest = client.shape(uid).await?.encoding_digest().as_bytes().to_vec().into();
     let query = v1::QueryRequest { round_uid, encoding_digest, ..Default::default() };
     ensure!(refused(node.query(query.clone()).await)?.reason == "ROUND_PLAIN");
-    let hint = v1::GetHintRequest { round_uid: query.round_uid, encoding_digest: query.encoding_digest, offset: 0 };
+    let hint =
+        v1::GetHintRequest { round_uid: query.round_uid, encoding_digest: query.encoding_digest, ..Default::default() };
     ensure!(refused(node.get_hint(hint).await)?.reason == "ROUND_PLAIN");
     cluster.passed();
     Ok(())

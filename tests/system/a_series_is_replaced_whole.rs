@@ -7,6 +7,7 @@ mod interleavings;
 mod long_lists;
 mod pruning;
 mod scheduled_jobs;
+mod sources;
 mod without_keys;
 
 use std::{

@@ -6,6 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use anyhow::{Context as _, Result, ensure};
@@ -19,6 +20,7 @@ use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
     task::JoinSet,
+    time::sleep,
 };
 
 /// Passes connections on to servers in turn, until it is dropped.
@@ -76,6 +78,26 @@ async fn nodes_with_empty_disks_do_not_hide_the_one_that_has_the_round() -> Resu
     let balancer = Balancer::of(&cluster, &[empty]).await?;
     let refused = balancer.client(false)?.list_rounds().await.err().context("an empty node lists rounds")?;
     ensure!(refused.known_reason() == Some(Reason::Uninitialised), "{refused}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_without_retries_does_not_fail_with_the_connection_of_earlier_calls() -> Result<()> {
+    let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let other = cluster.add_node().await?;
+    let balancer = Balancer::of(&cluster, &[other, 0]).await?;
+    let (nodes, address) = (balancer.client(false)?.cluster(), balancer.address.parse()?);
+    ensure!(nodes.identity(&address).await?.member.is_none());
+
+    cluster.node_mut(other).process()?.pause()?;
+    let (identity, killed) = tokio::join!(nodes.identity(&address), async {
+        // Lets the call go out on the old connection.
+        sleep(Duration::from_millis(100)).await;
+        cluster.node_mut(other).kill()
+    });
+    killed?;
+    ensure!(identity?.member.is_some() && balancer.accepted() == 2);
     cluster.passed();
     Ok(())
 }

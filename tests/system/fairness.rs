@@ -163,6 +163,7 @@ async fn queries_that_overflow_the_queue_are_refused_and_succeed_when_repeated()
         encoding_digest: shape.encoding_digest().as_bytes().to_vec().into(),
         query: vec![0; shape.query_bytes() as usize].into(),
         further_queries: Vec::new(),
+        further_parts: Vec::new(),
     };
     let ask = async |wire: &Wire| wire.retrieval.clone().query(request.clone()).await;
     eventually("a query is refused", async || {

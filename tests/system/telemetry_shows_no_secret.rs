@@ -125,6 +125,7 @@ async fn query(wire: &Wire, run: &mut Run, uid: &str, random: &mut fastrand::Rng
         encoding_digest: shape.encoding_digest.clone(),
         query: query.into(),
         further_queries: Vec::new(),
+        further_parts: Vec::new(),
     };
     // The refusal of a query of another length names the right one.
     let refusal = refused(wire.retrieval.clone().query(asked(Vec::new())).await)?;

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs a Cargo command for 64-bit ARM Linux, on another Linux machine: on-arm.sh COMMAND ARGUMENT...
 #
-# A cross compiler builds, and qemu runs the tests.
+# A cross compiler builds, and qemu runs the tests. QEMU_CPU names the processor to emulate.
 set -eu
 
 target=aarch64-unknown-linux-gnu
@@ -19,8 +19,9 @@ fi
 tools/setup.sh aarch64-linux-gnu-g++ qemu-aarch64
 
 export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
-# qemu's default processor authenticates pointers, which is very slow to emulate.
-export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER="qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu"
+# qemu's default processor authenticates pointers, which is very slow to emulate. This one does not, and has dot products.
+export QEMU_CPU="${QEMU_CPU:-neoverse-n1}"
+export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER="qemu-aarch64 -L /usr/aarch64-linux-gnu"
 # RocksDB goes through the same script as in .cargo/config.toml.
 # shellcheck disable=SC2016 # env expands it.
 export TARGET_CXX='env -S${ROCKSDB_CXX}' CXX=aarch64-linux-gnu-g++ TARGET_CC=aarch64-linux-gnu-gcc

@@ -1,17 +1,20 @@
 /**
- * `make bench-browser`: the size of the package, the time and bytes from a URL to its verified verdict in a million domains, and
- * those of many keys in a list that is open for download.
+ * `make bench-browser`: the size of the package, the time and bytes from a URL to its verified verdict in a million domains,
+ * that time beside the last release's package, and the time and bytes of many keys in a list that is open for download.
  */
 
-import type { Page } from "playwright-core";
-import { Demo } from "../demo/demo.js";
+import type { Browser, Page } from "playwright-core";
 import { LocalNode } from "../demo/local-node.js";
-import { connectIn, seriesIn, startChromium } from "../tests/chromium.js";
+import { connectIn, seriesIn, servePackage, startChromium, unpackRelease } from "../tests/chromium.js";
 import { compressedPackageBytes } from "./size.js";
+import { visitInPairs } from "./visits.js";
 
-const VISITORS = 11;
-/** The goals for the bodies of a check's requests and responses, in KB. */
-const GOALS = { first: 75, further: 50 };
+const RELEASE = "0.5";
+const ENTRIES = 1_000_000;
+/** Each crowded suffix makes the manifest longer. 469,000 names of real blocklists had 407. */
+const HOSTING_SERVICES = 1_000;
+/** The goals for a check: the bodies of its requests and responses, its time, and that time beside the release's. */
+const GOALS = { kilobytes: { first: 75, further: 50 }, ms: 200, ratio: 0.75 };
 /** A call that justifies a download. The goal, in MB, is for the fingerprints of the manual's table of sizes. */
 const MANY = {
   keys: 1_000,
@@ -34,30 +37,35 @@ function judge(figure: number, most: number): string {
   return `[at most ${most}: ${isMet ? "met" : "MISSED"}]`;
 }
 
-/** Runs in a new page. Returns the milliseconds for a first and a further check, how many were in calls, and the bytes. */
-async function visit(): Promise<{ total: number; calls: number; bytes: number }[]> {
-  const settings = await (await fetch("/settings")).json();
-  let calls = 0;
-  const timedFetch: typeof fetch = async (url, options) => {
-    const begun = performance.now();
-    const response = await fetch(url, options);
-    calls += performance.now() - begun;
-    return response;
-  };
-  const library = "/src/index.js";
-  const { connect }: typeof import("../src/index.js") = await import(library);
-  const results = [];
-  // The first lookup includes compiling the module.
-  let begun = performance.now();
-  const client = await connect(settings.url, { fetch: timedFetch });
-  const series = client.series(settings.series, { publicKey: settings.publicKey });
-  for (const key of ["https://www.phishing.example/login", "https://a.b.c.d.e.site-7.example/"]) {
-    const { matched, verified, bytesSent, bytesReceived } = await series.lookUp(key);
-    if (matched === null || !verified) throw new Error(`${key} has no verified match`);
-    results.push({ total: performance.now() - begun, calls, bytes: bytesSent + bytesReceived });
-    [begun, calls] = [performance.now(), 0];
+/** Checks URLs in a million domains, which the last release can read too. */
+async function checkBesideRelease(browser: Browser): Promise<void> {
+  const node = new LocalNode();
+  const paths = { today: "/src/index.js", released: unpackRelease(RELEASE, node.folder) };
+  const site = await servePackage(node.folder);
+  try {
+    await node.start(site.origin);
+    const publicKey = await node.createKey("sites.key");
+    const sites = Array.from({ length: ENTRIES }, (_, index) => {
+      const service = index % 10 === 9 ? `.hosting-${Math.floor(index / 10) % HOSTING_SERVICES}` : "";
+      return `site-${index}${service}.example`;
+    });
+    await node.publish("sites", sites, "--keys=domain", "--sign-with=sites.key");
+    const settings = { url: `http://${node.webAddress}`, series: "sites", publicKey };
+    const pairs = await visitInPairs(browser, site.origin, paths, settings);
+    for (const name of ["first", "further"] as const) {
+      const size = median(pairs.map(({ today }) => today[name].bytes)) / 1000;
+      const ms = median(pairs.map(({ today }) => today[name].ms));
+      const time = `${ms.toFixed(1)} ms ${judge(ms, GOALS.ms)}`;
+      console.log(`a ${name} verified check: ${size.toFixed(1)} KB ${judge(size, GOALS.kilobytes[name])}; ${time}`);
+      const ratios = pairs.map(({ today, released }) => today[name].ms / released[name].ms);
+      const ratio = `${median(ratios).toFixed(2)} times as long as with the package of ${RELEASE}`;
+      const range = `${ratios.length} pairs from ${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
+      console.log(`  ${ratio} ${judge(median(ratios), GOALS.ratio)}; ${range}`);
+    }
+  } finally {
+    site.stop();
+    await node.stop();
   }
-  return results;
 }
 
 /** Checks many keys in one call, in lists that are open for download and in one that is not. */
@@ -90,33 +98,17 @@ async function checkManyKeys(page: Page): Promise<void> {
   }
 }
 
-const bytes = compressedPackageBytes();
-console.log(`the package with its WebAssembly, with gzip: ${Math.round(bytes / 1000)} KB ${judge(bytes / 1000, 180)}`);
+const kilobytes = compressedPackageBytes() / 1000;
+console.log(`the package with its WebAssembly, with gzip: ${Math.round(kilobytes)} KB ${judge(kilobytes, 190)}`);
 
-const demo = new Demo();
+const site = await servePackage();
 const browser = await startChromium();
 try {
-  const address = await demo.start(0);
-  const visits = [];
-  for (let visitor = 0; visitor < VISITORS; visitor++) {
-    const page = await browser.newPage();
-    await page.goto(address);
-    visits.push(await page.evaluate(visit));
-    await page.close();
-  }
-  for (const [index, [name, goal]] of Object.entries(GOALS).entries()) {
-    const checks = visits.flatMap((checks) => checks[index] ?? []);
-    const typical = (part: "total" | "calls" | "bytes"): number => median(checks.map((check) => check[part]));
-    const time = `${typical("total").toFixed(0)} ms, of which calls ${typical("calls").toFixed(0)}`;
-    const size = typical("bytes") / 1000;
-    console.log(
-      `a ${name} verified check: ${size.toFixed(1)} KB ${judge(size, goal)}; ${time} ${judge(typical("total"), 200)}`,
-    );
-  }
+  await checkBesideRelease(browser);
   const page = await browser.newPage();
-  await page.goto(address);
+  await page.goto(site.origin);
   await checkManyKeys(page);
 } finally {
   await browser.close();
-  await demo.stop();
+  site.stop();
 }

@@ -8,8 +8,8 @@ import { type Actions, Site } from "./site.js";
 export const SERIES = "blocklist";
 const KEY_FILE = "blocklist.key";
 const ENTRIES = 1_000_000;
-/** Each crowded suffix makes the manifest longer. 469,000 names of real blocklists had 407. */
-const HOSTING_SERVICES = 1_000;
+/** Hosts on which anybody can put a page. They have a fifth of the entries. */
+const SHARED_HOSTS = ["docs.shared.example", ...Array.from({ length: 9 }, (_, index) => `files-${index + 1}.example`)];
 
 /** A user's file, with the values for `--keys` and `--column`. */
 export interface ListFile {
@@ -18,10 +18,18 @@ export interface ListFile {
   readonly column?: string | undefined;
 }
 
-/** The list in service: how many lists have been published, and what `silhouettectl` said about the last. */
-export interface Publication {
+/** What `silhouettectl series publish` has found in a file. */
+export interface Summary {
+  readonly entries: number;
+  /** Lines that are not entries, and entries that a wider one makes unnecessary. */
+  readonly skipped: number;
+  readonly covered: number;
+  readonly warnings: string[];
+}
+
+/** The list in service, and how many lists have been published. */
+export interface Publication extends Summary {
   readonly day: number;
-  readonly report: string;
 }
 
 /** What the site tells its page. */
@@ -45,23 +53,38 @@ export function servePage(port: number, actions: Actions): Promise<Site> {
   return Site.start(port, folders, actions);
 }
 
-/** The list of a day: two entries that the page suggests, of which one changes daily, and numbered ones. */
+/** The list of a day: three entries that the page suggests, of which one changes daily, and numbered ones. */
 function madeUpList(day: number): string {
-  const numbered = Array.from({ length: ENTRIES - 2 }, (_, index) => {
-    const service = index % 10 === 9 ? `.hosting-${Math.floor(index / 10) % HOSTING_SERVICES}` : "";
-    return `site-${index + 1}${service}.example\n`;
+  const suggested = [
+    "https://phishing.example/",
+    "https://docs.shared.example/forms/prize",
+    `https://${day % 2 === 1 ? "bargains" : "lottery"}.example/`,
+  ];
+  const numbered = Array.from({ length: ENTRIES - suggested.length }, (_, index) => {
+    const number = index + 1;
+    if (number % 5 === 0) return `https://${SHARED_HOSTS[(number / 5) % SHARED_HOSTS.length]}/forms/${number}`;
+    return `https://site-${number}.example/${number % 2 === 0 ? "" : "login"}`;
   });
-  return `phishing.example\n${day % 2 === 1 ? "bargains" : "lottery"}.example\n${numbered.join("")}`;
+  return `${[...suggested, ...numbered].join("\n")}\n`;
+}
+
+/** Reads what `silhouettectl series publish --output=json` has printed about a file, whose path the page does not need. */
+function readSummary(path: string, stdout: string, stderr: string): Summary {
+  const { pairs, summary } = JSON.parse(stdout);
+  const warnings = stderr.replaceAll(`${path}: `, "").match(/(?<=^warning: ).*/gm) ?? [];
+  return { entries: pairs, skipped: summary.skipped.count, covered: summary.covered.count, warnings };
 }
 
 export class Demo {
   readonly node = new LocalNode();
-  publication: Publication = { day: 0, report: "" };
+  /** All that `silhouettectl` has said about the list in service. */
+  report = "";
+  #publication: Publication = { day: 0, entries: 0, skipped: 0, covered: 0, warnings: [] };
   readonly #file: ListFile | undefined;
   #site: Site | undefined;
   #publishing: Promise<Publication> | undefined;
 
-  /** Without a file, the list has a million made-up domains. */
+  /** Without a file, the list has a million made-up URLs. */
   constructor(file?: ListFile) {
     this.#file = file;
   }
@@ -71,11 +94,11 @@ export class Demo {
     const publicKey = await this.node.createKey(KEY_FILE);
     this.#site = await servePage(port, {
       "GET /settings": async (): Promise<LocalSettings> => ({
-        ...this.publication,
+        ...this.#publication,
         url: `http://${this.node.webAddress}`,
         series: SERIES,
         publicKey,
-        keys: this.#file?.keys ?? "domain",
+        keys: this.#file?.keys ?? "url",
         file: this.#file && basename(this.#file.path),
       }),
       "POST /publish": () => this.#publishOnce(),
@@ -99,13 +122,14 @@ export class Demo {
   }
 
   async #publish(): Promise<Publication> {
-    const day = this.publication.day + 1;
-    const { path, keys, column }: ListFile = this.#file ?? { path: "-", keys: "domain" };
-    const flags = [`--from=${path}`, `--keys=${keys}`, `--sign-with=${KEY_FILE}`];
+    const day = this.#publication.day + 1;
+    const { path, keys, column }: ListFile = this.#file ?? { path: "-", keys: "url" };
+    const flags = [`--from=${path}`, `--keys=${keys}`, `--sign-with=${KEY_FILE}`, "--output=json"];
     if (column) flags.push(`--column=${column}`);
     const input = this.#file ? "" : madeUpList(day);
     const { stdout, stderr } = await this.node.run(["series", "publish", SERIES, ...flags], input);
-    this.publication = { day, report: `${stderr}${stdout}`.trim() };
-    return this.publication;
+    this.report = stderr.trim();
+    this.#publication = { day, ...readSummary(path, stdout, stderr) };
+    return this.#publication;
   }
 }

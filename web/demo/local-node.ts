@@ -1,4 +1,4 @@
-/** A real node or mirror on loopback, for the demonstration and the tests. Its programs must be on the PATH. */
+/** A real node or mirror on loopback, for the demonstration and the tests. */
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -16,7 +16,13 @@ export class LocalNode {
   readonly folder = mkdtempSync(join(tmpdir(), "silhouette-web-"));
   clientAddress = "";
   webAddress = "";
+  readonly #programs: string;
   #process: ChildProcess | undefined;
+
+  /** The programs are in this folder, or else on the PATH. */
+  constructor(programs = "") {
+    this.#programs = programs;
+  }
 
   /** Starts the node, and waits until it is ready. Pages of `origin` may use it. */
   async start(origin: string, ...flags: string[]): Promise<void> {
@@ -33,10 +39,14 @@ export class LocalNode {
     [this.clientAddress, this.webAddress] = [client, web];
     const addresses = ["--client-addr", client, "--http-addr", http, "--web-addr", web];
     const log = join(this.folder, "node.log");
-    const node = spawn("silhouette-server", [...words(peer), "--web-origins", origin, ...addresses], {
-      cwd: this.folder,
-      stdio: ["ignore", "ignore", openSync(log, "w")],
-    });
+    const node = spawn(
+      join(this.#programs, "silhouette-server"),
+      [...words(peer), "--web-origins", origin, ...addresses],
+      {
+        cwd: this.folder,
+        stdio: ["ignore", "ignore", openSync(log, "w")],
+      },
+    );
     await once(node, "spawn");
     this.#process = node;
     if (!(await waitUntilReady(node, http))) throw new Error(`the node did not start:\n${readFileSync(log)}`);
@@ -46,7 +56,7 @@ export class LocalNode {
   async run(words: string[], input = ""): Promise<{ stdout: string; stderr: string }> {
     // The user's own settings could send the command to a real cluster.
     const env = { PATH: process.env.PATH, SILHOUETTECTL_ENDPOINTS: this.clientAddress };
-    const command = promisify(execFile)("silhouettectl", words, { cwd: this.folder, env });
+    const command = promisify(execFile)(join(this.#programs, "silhouettectl"), words, { cwd: this.folder, env });
     // If the command does not read all of its input, its exit code says why.
     command.child.stdin?.on("error", () => {}).end(input);
     return command.catch((cause) => {

@@ -20,14 +20,16 @@ async function stop(code: number): Promise<never> {
   process.exit(code);
 }
 
-/** What to print for an error. Those of `silhouettectl` name its flags, for which this command has variables. */
+/** Messages of `silhouettectl` name its flags, for which this command has variables. */
+function explainFlags(message: string): string {
+  const hint = "With make demo-browser, --keys is KEYS= and --column is COLUMN=.";
+  return /--keys|--column/.test(message) ? `${message}\n${hint}` : message;
+}
+
+/** What to print for an error. */
 function describe({ code, message, cause }: NodeJS.ErrnoException): string {
   if (code === "EADDRINUSE") return `error: port ${port} is in use; try make demo-browser PORT=8123`;
-  if (!cause) return `error: ${message}`;
-  const hint = /--keys|--column/.test(message)
-    ? "\nWith make demo-browser, --keys is KEYS= and --column is COLUMN=."
-    : "";
-  return message + hint;
+  return cause ? explainFlags(message) : `error: ${message}`;
 }
 
 /** Starts a node with a list, and returns the page's address. */
@@ -37,10 +39,10 @@ async function startLocal(): Promise<string> {
       "SERIES and PUBLIC_KEY describe a list on your own mirror; add its address, such as URL=http://127.0.0.1:7604",
     );
   if (!list && (keys || column)) throw new Error("KEYS and COLUMN describe your own list; add LIST=FILE");
-  console.log(`Starting a node, and publishing ${list || "a million made-up sites"} as a signed list...`);
+  console.log(`Starting a node, and publishing ${list || "a million made-up URLs"} as a signed list...`);
   demo = new Demo(list ? { path: resolve(list), keys: keys || "domain", column } : undefined);
   const address = await demo.start(Number(port));
-  console.log(demo.publication.report);
+  console.log(explainFlags(demo.report));
   return address;
 }
 

@@ -1,7 +1,7 @@
 /** The script of the page: checks a key, and shows the verdict beside all that the node received. */
 
 import { type CheckedKeys, connect, type Series, SilhouetteError } from "../src/index.js";
-import type { LocalSettings, Publication, Settings } from "./demo.js";
+import type { LocalSettings, Publication, Settings, Summary } from "./demo.js";
 
 interface SentRequest {
   readonly method: string;
@@ -16,8 +16,14 @@ const METHODS: Record<string, { progress: string; content: string }> = {
   Query: { progress: "Sending the encrypted query", content: "the encrypted query" },
 };
 
-/** What to type for the kinds of key that are not hosts. */
-const LABELS: Record<string, string> = { hex: "Hexadecimal key", text: "Key, exactly as it is listed" };
+/** The page's words for the kinds of key other than `url`. */
+const WORDS: Record<string, Record<string, string>> = {
+  domain: { title: "Is this site on the list?" },
+  host: { title: "Is this site on the list?" },
+  ip: { title: "Is this address on the list?", label: "IP address" },
+  hex: { title: "Is this key on the list?", label: "Hexadecimal key" },
+  text: { title: "Is this key on the list?", label: "Key, exactly as it is listed" },
+};
 
 /** If the node is on this computer, a longer wait would only delay the news that it has stopped. */
 const LOCAL_TIMEOUT_MS = 10_000;
@@ -164,6 +170,15 @@ function checkInput(): void {
   if (key !== "") lastCheck = lastCheck.then(() => check(key));
 }
 
+function showSummary({ entries, covered, skipped, warnings }: Summary): void {
+  const count = (number: number): string => number.toLocaleString("en");
+  write({ entries: count(entries), covered: count(covered), skipped: count(skipped) });
+  write({ "warning-count": warnings.length === 1 ? "1 warning" : `${warnings.length} warnings` });
+  element("warnings").hidden = warnings.length === 0;
+  const items = warnings.map((textContent) => Object.assign(document.createElement("li"), { textContent }));
+  element("warning-list").replaceChildren(...items);
+}
+
 async function publish({ file }: LocalSettings): Promise<void> {
   // A disabled button would lose the keyboard's focus.
   if (publishButton.ariaDisabled === "true") return;
@@ -171,9 +186,10 @@ async function publish({ file }: LocalSettings): Promise<void> {
   element("progress").hidden = false;
   write({ publication: "Publishing and signing. Lookups go on meanwhile, in the list that is in service." });
   try {
-    const { day, report } = await askSite<Publication>("POST", "/publish");
+    const { day, ...summary } = await askSite<Publication>("POST", "/publish");
+    showSummary(summary);
     const news = `The list of day ${day} is in service. bargains.example is on it every other day.`;
-    write({ publication: file === undefined ? news : report });
+    write({ publication: file === undefined ? news : `Version ${day} of the list is in service.` });
     checkInput();
   } catch (error) {
     write({ publication: `Publishing failed, and the old list stays in service.\n${describe(error)}` });
@@ -183,13 +199,16 @@ async function publish({ file }: LocalSettings): Promise<void> {
 }
 
 /** Replaces the words about the made-up list if the site serves a file of the user. */
-function describeLocalList({ file, keys, report }: LocalSettings): void {
+function describeLocalList({ file, keys }: LocalSettings): void {
   if (file === undefined) return;
-  write({ list: `your list ${file}, with a signature`, publish: "Publish the file again", publication: report });
+  write({
+    list: `your list ${file}, with a signature`,
+    publish: "Publish the file again",
+    publication: "",
+    ...WORDS[keys],
+  });
   element("suggestions").hidden = true;
   input.placeholder = "";
-  const label = LABELS[keys];
-  if (label) write({ label, title: "Is this key on the list?" });
 }
 
 /** Replaces those words if another server has the list, whose publisher and kind of key the site does not know. */
@@ -221,6 +240,7 @@ const given = await settings;
 if ("day" in given) {
   publishButton.addEventListener("click", () => publish(given));
   describeLocalList(given);
+  showSummary(given);
 } else {
   describeRemoteList(given);
 }

@@ -10,3 +10,8 @@ export class SilhouetteError extends Error {
     this.reason = reason;
   }
 }
+
+/** Whether the server does not have the list that a request names. */
+export function isListGone(error: unknown): boolean {
+  return error instanceof SilhouetteError && error.reason === "ROUND_NOT_FOUND";
+}

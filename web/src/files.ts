@@ -10,60 +10,54 @@ const KINDS = {
   encoding: { method: "DownloadEncoding", retry: "briefly" },
 } as const;
 
-interface File {
-  /** The responses that have arrived, in order. */
-  messages: Uint8Array[];
-  /** Whether they are complete, and have passed the check against the list's description. */
-  isChecked: boolean;
-}
-
-/** One kind of file, for each part of a list. */
+/** One kind of file, for all parts of a list. */
 export class Files {
   readonly #kind: keyof typeof KINDS;
-  readonly #files: File[];
-  /** One call at a time fetches. The next finds the file, or else continues it. */
+  /** The responses that have arrived, in the order of the parts. */
+  #messages: Uint8Array[] = [];
+  #areComplete = false;
+  /** One call at a time fetches. The next finds the files, or else continues them. */
   readonly #turns = new Queue(1);
 
-  constructor(kind: keyof typeof KINDS, parts: number) {
+  constructor(kind: keyof typeof KINDS) {
     this.#kind = kind;
-    this.#files = Array.from({ length: parts }, () => ({ messages: [], isChecked: false }));
   }
 
+  /** Whether all have arrived, and have passed the check against the list's description. */
   get areComplete(): boolean {
-    return this.#files.every((file) => file.isChecked);
+    return this.#areComplete;
   }
 
   /** Gives all files to the call's module, and first fetches what is missing. */
-  async load(call: Call): Promise<void> {
-    for (const [part, file] of this.#files.entries()) {
-      // Preparing a large part takes tens of milliseconds.
-      if (part > 0) await call.deadline.yield();
-      const load = (): Promise<void> => this.#loadFile(call, part, file);
-      await (file.isChecked ? load() : call.deadline.wait(this.#turns.run(call.deadline, load)));
-    }
+  load(call: Call): Promise<void> {
+    const load = (): Promise<void> => this.#load(call);
+    return this.#areComplete ? load() : call.deadline.wait(this.#turns.run(call.deadline, load));
   }
 
   /** This may go on after the call has ended, and keeps its turn until then. */
-  async #loadFile({ native, requests }: Call, part: number, file: File): Promise<void> {
-    native.run("begin_file", this.#kind, part);
-    for (const message of file.messages) native.run("add_to_file", message, part);
-    if (file.isChecked) {
-      native.run("reuse_file", "", part);
-      return;
-    }
+  async #load({ native, requests }: Call): Promise<void> {
+    const countMissing = (): number => Number(native.text("missing_files", this.#kind));
+    if (this.#areComplete && countMissing() === 0) return;
+    native.run("begin_files", this.#kind, Number(this.#areComplete));
+    for (const message of this.#messages) native.run("add_to_files", message);
+    const request = (): Uint8Array => native.run("files_request");
     const onMessage = (message: Uint8Array): boolean => {
-      const hasGrown = native.text("add_to_file", message, part) === "true";
-      if (hasGrown) file.messages.push(message);
+      const hasGrown = native.text("add_to_files", message) === "true";
+      if (hasGrown) this.#messages.push(message);
       return hasGrown;
     };
     try {
-      const request = (): Uint8Array => native.run("file_request", "", part);
-      await requests.send({ ...KINDS[this.#kind], request, onMessage, outlivesCall: true });
-      native.run("check_file", "", part);
-      file.isChecked = true;
+      // One response has all hints, except from a server of 0.5. Each encoding takes its own.
+      for (let missing = countMissing(); missing > 0; missing = countMissing()) {
+        await requests.send({ ...KINDS[this.#kind], request, onMessage, outlivesCall: true });
+        if (countMissing() === missing) {
+          throw new SilhouetteError("INCONSISTENT", `the ${this.#kind} is invalid: it ends too early`);
+        }
+      }
+      this.#areComplete = true;
     } catch (error) {
       // Any of the responses may be the wrong one.
-      if (error instanceof SilhouetteError && error.reason === "INCONSISTENT") file.messages = [];
+      if (error instanceof SilhouetteError && error.reason === "INCONSISTENT") this.#messages = [];
       throw error;
     }
   }

@@ -9,6 +9,7 @@ type Step =
   | "add_key"
   | "begin_choice"
   | "shape_request"
+  | "prepare_query"
   | "on_shape"
   | "on_failure"
   | "to_remember"
@@ -16,25 +17,27 @@ type Step =
   | "list_identity"
   | "plan"
   | "parts"
-  | "begin_file"
-  | "file_request"
-  | "add_to_file"
-  | "check_file"
-  | "reuse_file"
+  | "missing_files"
+  | "begin_files"
+  | "files_request"
+  | "add_to_files"
   | "read_download"
   | "begin_queries"
   | "add_query"
+  | "query_request"
   | "add_answers"
-  | "open_answer"
+  | "open_answers"
   | "finish_queries"
   | "refuse_invalid_keys"
   | "verdict"
   | "problem"
   | "value"
   | "matched"
+  | "end_call"
+  | "url_normal_form"
   | "reason";
 
-type Exports = Record<Step, (number: bigint) => number> & {
+type Exports = Record<Step, (first: bigint, second: bigint) => number> & {
   memory: WebAssembly.Memory;
   buffer(length: number): number;
 };
@@ -64,12 +67,23 @@ async function unpackAndCompile(): Promise<WebAssembly.Module> {
 
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   const characters = atob(text);
-  return new Uint8Array(characters.length).map((_, index) => characters.charCodeAt(index));
+  const bytes = new Uint8Array(characters.length);
+  // For the module, `map` would take several milliseconds longer.
+  for (let index = 0; index < bytes.length; index++) bytes[index] = characters.charCodeAt(index);
+  return bytes;
 }
 
-/** An instance of the module, which is good for one call with any number of keys. */
+/** How many instances a page keeps between calls, for all its series. Each holds a few megabytes. */
+const IDLE_INSTANCES = 4;
+
+/** The most recently used comes first. */
+let idle: { owner: symbol; native: Native }[] = [];
+
+/** An instance of the module, which serves one call at a time, with any number of keys. */
 export class Native {
   readonly #exports: Exports;
+  /** Whether a step was cut short by an exception, which leaves the module's state undefined. */
+  #isBroken = false;
 
   private constructor(exports: Exports) {
     this.#exports = exports;
@@ -92,19 +106,39 @@ export class Native {
     return new Native(exports);
   }
 
-  /** Runs a step, and returns its output. Some steps take a number besides their input. */
-  run(step: Step, input: Uint8Array | string = "", number = 0): Uint8Array {
+  /** Takes an instance that this owner has left, if it is still there. */
+  static takeIdle(owner: symbol): Native | undefined {
+    const found = idle.find((each) => each.owner === owner);
+    idle = idle.filter((each) => each !== found);
+    return found?.native;
+  }
+
+  /** Leaves the instance for the owner's next call, which then need not verify the manifest and expand the hints again. */
+  leaveIdle(owner: symbol): void {
+    if (this.#isBroken) return;
+    this.run("end_call");
+    idle = [{ owner, native: this }, ...idle].slice(0, IDLE_INSTANCES);
+  }
+
+  /** Runs a step, and returns its output. Some steps take numbers besides their input. */
+  run(step: Step, input: Uint8Array | string = "", first = 0, second = 0): Uint8Array {
     const bytes = typeof input === "string" ? encoder.encode(input) : input;
-    this.#buffer(bytes.length).set(bytes);
-    const length = this.#exports[step](BigInt(number));
+    let length: number;
+    try {
+      this.#buffer(bytes.length).set(bytes);
+      length = this.#exports[step](BigInt(first), BigInt(second));
+    } catch (error) {
+      this.#isBroken = true;
+      throw error;
+    }
     if (length >= 0) return this.#buffer(length).slice();
     const [reason = "", ...words] = decoder.decode(this.#buffer(~length)).split(" ");
     throw new SilhouetteError(reason, words.join(" "));
   }
 
   /** Runs a step whose output is text. */
-  text(step: Step, input?: Uint8Array | string, number?: number): string {
-    return decoder.decode(this.run(step, input, number));
+  text(step: Step, input?: Uint8Array | string, first?: number, second?: number): string {
+    return decoder.decode(this.run(step, input, first, second));
   }
 
   #buffer(length: number): Uint8Array {

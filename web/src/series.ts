@@ -1,9 +1,10 @@
 /** Looks keys up in the newest list of a series. */
 
 import { checkExactly, checkOptions, readKeys } from "./arguments.js";
-import { SilhouetteError } from "./error.js";
+import { isListGone, SilhouetteError } from "./error.js";
 import { Files } from "./files.js";
 import { Native } from "./native.js";
+import { openAnswers, prepareQuery, sendQueries } from "./queries.js";
 import { type Call, type Endpoint, Requests } from "./transport.js";
 import type {
   CallOptions,
@@ -15,18 +16,13 @@ import type {
   LookupDetails,
   Lookups,
 } from "./types.js";
-import { type Deadline, Queue } from "./waiting.js";
+import { allOf, type Deadline, Queue } from "./waiting.js";
 
 /** The default time limit of a call. A first lookup in a full part moves 400 KB, which takes that long at 110 kbit/s. */
 const TIMEOUT_PER_PART_MS = 30_000;
 
-/**
- * The size of a call's first request with queries, and of its largest. A server waits only 30 seconds for a request to arrive,
- * so the size doubles while answers are quick, and halves when they are slow.
- */
-const REQUEST_BYTES = { first: 1 << 16, most: 1 << 20 };
-const QUICK_ANSWER_MS = 1_000;
-const SLOW_ANSWER_MS = 4_000;
+/** An instance of the module is not kept after more queries than this, or after a download, since its memory never shrinks. */
+const MOST_QUERIES_OF_KEPT_INSTANCE = 256;
 
 /** How many of the lists that it has warned of a series remembers. Lagging servers may alternate between a few. */
 const REMEMBERED_WARNINGS = 8;
@@ -39,18 +35,16 @@ interface KeptList {
   readonly encodings: Files;
 }
 
-/** A call whose module has the verdicts. */
-interface FinishedCall {
-  readonly native: Native;
-  readonly results: KeyResult[];
-  readonly details: LookupDetails;
-}
+/** Takes what a call returns from its module, which has the verdicts. */
+type Finish<T> = (checked: CheckedKeys, native: Native) => T;
 
 /** A list that is replaced as a whole while clients read it. */
 export class Series {
   /** The name of the series. */
   readonly name: string;
   readonly #publicKeys: string[];
+  /** Marks the instances of the module that this series has used. */
+  readonly #owner = Symbol();
   readonly #endpoint: Endpoint;
   readonly #timeoutMs: number | undefined;
   /** One call at a time fetches the first manifest, which the others then find. If it fails or is aborted, the next one tries. */
@@ -75,8 +69,7 @@ export class Series {
    * unless `exactly` hides that.
    */
   async check(keys: Iterable<Key> & object, options: GetManyOptions = {}): Promise<CheckedKeys> {
-    const { results, details } = await this.#call(keys, options);
-    return { results, ...details };
+    return this.#call(keys, options, (checked) => checked);
   }
 
   /** Returns whether the key is in the newest list. Otherwise it is like `get`. */
@@ -109,8 +102,10 @@ export class Series {
    * warning on the console.
    */
   async getMany(keys: Iterable<Key> & object, options: GetManyOptions = {}): Promise<Lookups> {
-    const { native, results, details } = await this.#call(keys, options);
-    const warning = native.text("refuse_invalid_keys");
+    const { results, warning, ...details } = await this.#call(keys, options, (checked, native) => ({
+      ...checked,
+      warning: native.text("refuse_invalid_keys"),
+    }));
     if (warning && !this.#hasWarnedOfLength) {
       this.#hasWarnedOfLength = true;
       console.warn(`${details.round}: ${warning}`);
@@ -123,7 +118,7 @@ export class Series {
     };
   }
 
-  async #call(keys: Iterable<Key>, options: GetManyOptions): Promise<FinishedCall> {
+  async #call<T>(keys: Iterable<Key>, options: GetManyOptions, finish: Finish<T>): Promise<T> {
     checkOptions(options, "exactly", "signal");
     const bytes = readKeys(keys);
     const { exactly, signal } = options;
@@ -132,37 +127,49 @@ export class Series {
     const timeoutMs = () => this.#timeoutMs ?? TIMEOUT_PER_PART_MS * (this.#kept?.parts ?? 1);
     const deadline = this.#endpoint.deadline(timeoutMs, signal);
     try {
-      return await this.#endpoint.link.calls.run(deadline, () => this.#read(bytes, exactly, deadline));
+      return await this.#endpoint.link.calls.run(deadline, () => this.#read(bytes, exactly, deadline, finish));
     } finally {
       deadline.release();
     }
   }
 
-  async #read(keys: Uint8Array[], exactly: number | undefined, deadline: Deadline): Promise<FinishedCall> {
-    const native = await Native.create();
-    native.run("set_series", `${this.name}`);
-    for (const publicKey of this.#publicKeys) native.run("add_public_key", publicKey);
+  async #read<T>(keys: Uint8Array[], exactly: number | undefined, deadline: Deadline, finish: Finish<T>): Promise<T> {
+    const native = Native.takeIdle(this.#owner) ?? (await this.#createNative());
     for (const key of keys) native.run("add_key", key);
     const call = { native, deadline, requests: new Requests(this.#endpoint, deadline, native) };
-    for (let retries = 0; ; retries++) {
-      const list = await this.#chooseList(call);
-      let queries: number | undefined;
-      try {
-        if (!(await loadDownload(call, list.encodings, exactly))) {
-          await list.hints.load(call);
-          queries = await sendQueries(call);
-        }
-      } catch (error) {
-        if (!(error instanceof SilhouetteError && error.reason === "ROUND_NOT_FOUND")) throw error;
-        // The list was deleted meanwhile, or a mirror lags. No answer has been decrypted, so the keys play no part in the retry.
-        await deadline.backOff(retries);
-        continue;
-      }
-      // No request, and no change of a cache, may follow.
+    const queries = await this.#fetch(call, exactly);
+    // No request may follow, and nothing that is kept may depend on the answers.
+    try {
       if (queries === undefined) native.run("read_download");
       else await openAnswers(call, queries);
       const results = keys.map((_, index) => readResult(native, index));
-      return { native, results, details: readDetails(call, queries === undefined ? "download" : "queries") };
+      return finish({ results, ...readDetails(call, queries === undefined ? "download" : "queries") }, native);
+    } finally {
+      if (queries !== undefined && queries <= MOST_QUERIES_OF_KEPT_INSTANCE) native.leaveIdle(this.#owner);
+    }
+  }
+
+  async #createNative(): Promise<Native> {
+    const native = await Native.create();
+    native.run("set_series", `${this.name}`);
+    for (const publicKey of this.#publicKeys) native.run("add_public_key", publicKey);
+    return native;
+  }
+
+  /** Gives the module all that it needs from the server. Returns the number of queries, unless the list was downloaded. */
+  async #fetch(call: Call, exactly: number | undefined): Promise<number | undefined> {
+    for (let retries = 0; ; retries++) {
+      const [list] = await Promise.all([this.#chooseList(call), prepareQuery(call)]);
+      try {
+        if (await loadDownload(call, list.encodings, exactly)) return undefined;
+        // Only decrypting needs the hints.
+        const [, queries] = await allOf([list.hints.load(call), sendQueries(call)]);
+        return queries;
+      } catch (error) {
+        if (!isListGone(error)) throw error;
+        // The list was deleted meanwhile, or a mirror lags. No answer has been decrypted, so the keys play no part in the retry.
+        await call.deadline.backOff(retries);
+      }
     }
   }
 
@@ -184,7 +191,7 @@ export class Series {
     const identity = native.run("list_identity").join();
     if (this.#kept?.identity !== identity) {
       const parts = Number(native.text("parts"));
-      this.#kept = { identity, parts, hints: new Files("hint", parts), encodings: new Files("encoding", parts) };
+      this.#kept = { identity, parts, hints: new Files("hint"), encodings: new Files("encoding") };
     }
     return this.#kept;
   }
@@ -218,35 +225,6 @@ async function loadDownload(call: Call, encodings: Files, exactly: number | unde
     // The server refuses or is busy, or it or a proxy lacks the route. If it is down, the queries will say so.
     return false;
   }
-}
-
-/**
- * Sends the queries for all keys and dummies to every part, and returns their number. Each takes tens of milliseconds to make.
- * Requests go one at a time, since a server gives a lone query all its idle cores.
- */
-async function sendQueries({ native, requests, deadline }: Call): Promise<number> {
-  const queries = Number(native.text("begin_queries"));
-  let requestBytes = REQUEST_BYTES.first;
-  for (let query = 0; query < queries; query++) {
-    await deadline.yield();
-    const request = native.run("add_query", "", requestBytes);
-    if (request.length === 0) continue;
-    const begun = performance.now();
-    native.run("add_answers", await requests.unary("Query", request));
-    const elapsedMs = performance.now() - begun;
-    if (elapsedMs < QUICK_ANSWER_MS) requestBytes = Math.min(2 * requestBytes, REQUEST_BYTES.most);
-    if (elapsedMs > SLOW_ANSWER_MS) requestBytes = Math.max(requestBytes / 2, REQUEST_BYTES.first);
-  }
-  return queries;
-}
-
-/** Decrypts and checks the answers. */
-async function openAnswers({ native, deadline }: Call, queries: number): Promise<void> {
-  for (let query = 0; query < queries; query++) {
-    await deadline.yield();
-    native.run("open_answer");
-  }
-  native.run("finish_queries");
 }
 
 function readResult(native: Native, index: number): KeyResult {

@@ -5,7 +5,7 @@ import { FrameReader, frame } from "./frames.js";
 import { Link } from "./link.js";
 import { fromBase64, type Native } from "./native.js";
 import { type Outcome, Race, type TemporaryFailure } from "./race.js";
-import { Deadline } from "./waiting.js";
+import { Deadline, Queue } from "./waiting.js";
 
 /** The codes RESOURCE_EXHAUSTED and UNAVAILABLE, with which a node asks for a retry. */
 const TEMPORARY_CODES = ["8", "14"];
@@ -83,6 +83,8 @@ export class Requests {
   readonly #endpoint: Endpoint;
   readonly #deadline: Deadline;
   readonly #native: Native;
+  /** Requests are repeated one at a time. They may have failed because they shared a slow link. */
+  readonly #repetitions = new Queue(1);
 
   constructor(endpoint: Endpoint, deadline: Deadline, native: Native) {
     this.#endpoint = endpoint;
@@ -111,8 +113,9 @@ export class Requests {
       if (hasProgressed) retries = 0;
       return hasProgressed;
     };
+    const race = (): Promise<Outcome> => this.#race({ ...exchange, onMessage });
     for (; ; retries++) {
-      const outcome = await this.#race({ ...exchange, onMessage });
+      const outcome = await (retries === 0 ? race() : this.#repetitions.run(this.#deadline, race));
       if (outcome === "answered") return;
       const { error, afterMs } = outcome;
       this.#endpoint.failure = error;

@@ -1,6 +1,6 @@
 /** What the calls of a series take and return. */
 
-/** A key as a person types it, such as a URL. A string stands for its UTF-8 bytes. */
+/** A key as a person types it, such as a URL or an IP address. A string stands for its UTF-8 bytes. */
 export type Key = string | Uint8Array;
 
 /** Settings of a call. */
@@ -11,7 +11,7 @@ export interface CallOptions {
 
 /** Settings of `check` and `getMany`. */
 export interface GetManyOptions extends CallOptions {
-  /** Sends this many queries to each part of the list, however few keys there are, so that the node does not learn their number. */
+  /** Sends this many queries, however few keys there are, so that the node does not learn their number. */
   readonly exactly?: number | undefined;
 }
 
@@ -37,7 +37,7 @@ export interface LookupDetails {
 export interface Lookup extends LookupDetails {
   /** The key's value, or `null` if it is not in the list. A list of bare keys has empty values. */
   readonly value: Uint8Array | null;
-  /** The entry that matched, in its normal form, or `null`. In a list of domains it may be a parent of the key. */
+  /** The entry that matched, in its normal form, or `null`. It may be wider than the key: a parent domain, a folder or a range. */
   readonly matched: string | null;
 }
 
@@ -53,7 +53,10 @@ export interface Lookups extends LookupDetails {
 export type KeyResult =
   | {
       readonly verdict: "listed";
-      /** The entry that matched, in its normal form. In a list of domains it may be a parent of the key. */
+      /**
+       * The entry that matched, in its normal form. It may be wider than the key: `phishing.example` in a list of domains,
+       * `docs.shared.example/forms` in a list of URLs, or `192.0.2.0/25` in a list of addresses.
+       */
       readonly matched: string;
       /** The entry's value. A list of bare keys has empty values. */
       readonly value: Uint8Array;

@@ -1,5 +1,7 @@
 /** The ways in which a lookup waits. Each of them ends when the caller aborts, or when the time is up. */
 
+import { isListGone } from "./error.js";
+
 /** Browsers and Node.js run a timer with a longer delay at once. */
 export const LONGEST_TIMER_MS = 2 ** 31 - 1;
 const FIRST_PAUSE_MS = 100;
@@ -12,7 +14,7 @@ export class Deadline {
   readonly signal = this.#controller.signal;
   readonly #begun = performance.now();
   readonly #timeoutMs: () => number;
-  /** Removes the timer and the listener, so that a finished call holds neither a process nor memory. */
+  /** Ends what a failed call has left running, and removes the timer and the listener, which would hold a process or memory. */
   readonly release: () => void;
 
   /** `timeoutMs` counts from now, and may grow while the call runs. */
@@ -30,6 +32,7 @@ export class Deadline {
     this.release = () => {
       clearTimeout(timer);
       caller?.removeEventListener("abort", abort);
+      this.#controller.abort("the call has ended");
     };
   }
 
@@ -69,6 +72,16 @@ export class Deadline {
     });
     port2.postMessage(null);
     await this.wait(message).finally(() => port1.close());
+  }
+}
+
+/** Like `Promise.all`. But a call whose list is gone starts again, so no task may then be left to use its module. */
+export async function allOf<T extends readonly unknown[] | []>(tasks: T) {
+  try {
+    return await Promise.all(tasks);
+  } catch (error) {
+    if (isListGone(error)) await Promise.allSettled(tasks);
+    throw error;
   }
 }
 

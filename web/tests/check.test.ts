@@ -30,6 +30,51 @@ test("an invalid key gets its own result, and does not hide those of the others"
   assert.deepEqual([round, verified, possiblyOld, method], ["sites/1", true, false, "queries"]);
 });
 
+/** The entry that each key matches, or else its verdict. */
+async function matches(name: string, keys: string[]): Promise<string[]> {
+  const { results } = await (await testbed.open(name)).check(keys);
+  return results.map((result) => (result.verdict === "listed" ? result.matched : result.verdict));
+}
+
+test("in a list of URLs, an entry matches its page and those below it, with one query at any depth", async () => {
+  const pages = FILLER.slice(0, 5_000).map((_, index) => `https://docs.shared.example/forms/${index}`);
+  const entries = ["https://evil.example/", "https://forms.example/view?id=7", ...pages];
+  await node.publish("pages", entries, "--keys=url", "--sign-with=publisher.key");
+  const expected = {
+    "https://a.evil.example/login": "evil.example",
+    "http://WWW.Docs.Shared.example:8080/forms/./%37/edit?from=mail#top": "docs.shared.example/forms/7",
+    [`docs.shared.example/forms/7${"/deep".repeat(100)}`]: "docs.shared.example/forms/7",
+    "https://forms.example/view?id=7&x": "forms.example/view?id=7",
+    "https://forms.example/view?id=70": "unlisted",
+    "https://docs.shared.example/forms/5000": "unlisted",
+    "https://docs.shared.example/Forms/7": "unlisted",
+    "https://docs.shared.example/": "unlisted",
+    "(https://evil.example/)": "invalid",
+  };
+  for (const [key, match] of Object.entries(expected)) assert.deepEqual(await matches("pages", [key]), [match], key);
+  const sizes = proxy.bodies("Query").map((query) => query.length);
+  assert.deepEqual(sizes, Array(Object.keys(expected).length).fill(sizes[0]));
+});
+
+test("in a list of ranges, an address of either family matches, and a name is invalid", async () => {
+  await node.publish("ranges", ["192.0.2.0-192.0.2.127", "2001:db8::/32"], "--keys=ip", "--sign-with=publisher.key");
+  const expected = {
+    "192.0.2.127": "192.0.2.0/25",
+    "::ffff:192.0.2.7": "192.0.2.0/25",
+    "2001:DB8::7": "2001:db8::/32",
+    "192.0.2.128": "unlisted",
+    "2001:db9::": "unlisted",
+    "evil.example": "invalid",
+  };
+  assert.deepEqual(await matches("ranges", Object.keys(expected)), Object.values(expected));
+});
+
+test("an exception frees a name within a listed domain", async () => {
+  await testbed.publish("excepted", ["||ads.example^", "@@||cdn.ads.example^"]);
+  const keys = ["www.ads.example", "cdn.ads.example", "a.cdn.ads.example"];
+  assert.deepEqual(await matches("excepted", keys), ["ads.example", "unlisted", "unlisted"]);
+});
+
 test("a badly pasted URL is invalid in every call", async () => {
   const series = await testbed.open("sites");
   const keys = ["(https://evil.example/a)", "https://evil.example)", "“evil.example”", "https//evil.example"];

@@ -1,7 +1,9 @@
 /** Starts the system's Chromium without a window, and calls the package in its pages. */
 
-import { existsSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { type Browser, type BrowserContext, chromium, type JSHandle, type Page } from "playwright-core";
 import { Site } from "../demo/site.js";
 import type { Client, Options, Series, SeriesOptions } from "../src/index.js";
@@ -29,9 +31,17 @@ export function startWithExtension(folder: string): Promise<BrowserContext> {
   });
 }
 
-/** Serves an empty page, and the package under `/src`. */
-export function servePackage(): Promise<Site> {
-  return Site.start(0, ["build"], { "GET /": async () => "" });
+/** Serves an empty page, the package under `/src`, and the scripts of these folders. */
+export function servePackage(...folders: string[]): Promise<Site> {
+  return Site.start(0, [fileURLToPath(new URL("..", import.meta.url)), ...folders], { "GET /": async () => "" });
+}
+
+/** Unpacks the package of a release such as `0.5` into a site's folder. Returns the path from which pages import it. */
+export function unpackRelease(release: string, folder: string): string {
+  const archive = fileURLToPath(new URL(`../../tests/silhouette-client-${release}.0.tgz`, import.meta.url));
+  mkdirSync(join(folder, release), { recursive: true });
+  execFileSync("tar", ["-xzf", archive, "-C", join(folder, release)]);
+  return `/${release}/package/build/src/index.js`;
 }
 
 /** Connects in a page of `servePackage`. */

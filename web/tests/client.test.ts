@@ -169,7 +169,7 @@ test("a lookup whose list is deleted under it reads the next list", async () => 
     isFirst = false;
     return body;
   };
-  assert.equal(await text(await open("deleted", changing("GetHint", replaceTwice)), "day"), "3");
+  assert.equal(await text(await open("deleted", changing("GetShape", replaceTwice)), "day"), "3");
 });
 
 test("a damaged response is refused, and is not remembered", async () => {

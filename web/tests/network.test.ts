@@ -13,6 +13,7 @@ const LISTED = "phishing.example";
 const FOR_EVER = { timeoutMs: 3_600_000 };
 const CORS = { "access-control-allow-origin": "*", "access-control-expose-headers": "retry-after" };
 const MANIFEST_FIELD = 4;
+const ANSWER_FIELD = 2;
 
 const testbed: Testbed = new Testbed(() => testbed.publish("sites", [LISTED, ...FILLER]));
 const { proxy } = testbed;
@@ -69,7 +70,8 @@ test("200 lookups at once are right, run four at a time, and share one manifest 
   const expected = keys.map((key) => key.endsWith(LISTED));
   assert.deepEqual(verdicts, expected);
   assert.deepEqual([manifests, proxy.bodies("GetHint").length, proxy.bodies("Query").length], [1, 1, 200]);
-  assert.ok(most <= 4, `${most} requests at a time`);
+  // The hint is fetched beside a query.
+  assert.ok(most <= 4 + 1, `${most} requests at a time`);
 });
 
 test("the page can run between the queries of one request", async () => {
@@ -140,6 +142,47 @@ test("a request that a proxy refuses is sent again, with the same bytes", async 
     const queries = proxy.bodies("Query");
     assert.deepEqual(queries, Array(replies.length + 1).fill(queries[0]));
   }
+});
+
+test("a lookup whose hint fails gives up its query", async () => {
+  const isGivenUp = testbed.page.waitForEvent("requestfailed", (request) => request.url().endsWith("Query"));
+  let onQuery = (): void => {};
+  const isQuerySent = new Promise<void>((resolve) => {
+    onQuery = resolve;
+  });
+  proxy.handler = ({ method }, forward) => {
+    if (method === "GetHint") return isQuerySent.then(() => ({ status: 500, headers: CORS }));
+    return method === "Query" ? new Promise(onQuery) : forward();
+  };
+  await assert.rejects((await testbed.open("sites")).has(LISTED), { reason: "FOREIGN" });
+  await isGivenUp;
+});
+
+test("a series keeps its instance of the module whatever the answer, but a page keeps only four", async (context) => {
+  const page = await testbed.browser.newPage();
+  context.after(() => page.close());
+  await page.goto(testbed.site.origin);
+  const made = await page.evaluateHandle(() => {
+    const [made, { instantiate }] = [{ instances: 0 }, WebAssembly];
+    WebAssembly.instantiate = (...parameters: unknown[]) => {
+      made.instances += 1;
+      return Reflect.apply(instantiate, WebAssembly, parameters);
+    };
+    return made;
+  });
+  const open = async () => seriesIn(await connectIn(page, proxy.url), "sites");
+  const series = await open();
+  assert.deepEqual([await series.has(LISTED), await series.has("news.example")], [true, false]);
+  await assert.rejects(series.has("two words"), { reason: "INVALID_KEY" });
+  proxy.handler = changing("Query", (message) => changeField(message, ANSWER_FIELD, (answer) => answer.reverse()));
+  await assert.rejects(series.has(LISTED), { reason: "INCONSISTENT" });
+  proxy.reset();
+  assert.deepEqual([await series.has(LISTED), await made.jsonValue()], [true, { instances: 1 }]);
+
+  for (let other = 0; other < 4; other++) await (await open()).has(LISTED);
+  proxy.reset();
+  assert.deepEqual([await series.has(LISTED), await made.jsonValue()], [true, { instances: 6 }]);
+  assert.deepEqual(proxy.bodies("GetHint"), []);
 });
 
 test("a dead mirror behind a round-robin proxy fails no lookup", async () => {

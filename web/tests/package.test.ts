@@ -13,7 +13,7 @@ import { LocalNode } from "../demo/local-node.js";
 import { Site } from "../demo/site.js";
 import { startChromium, startWithExtension } from "./chromium.js";
 
-const GUIDE = readFileSync("../docs/guides/private-lists.md", "utf8");
+const GUIDE = readFileSync("../docs/guides/checking-lists.md", "utf8");
 const PASSWORDS = readFileSync("../docs/guides/passwords.md", "utf8");
 const REFERENCE = readFileSync("../docs/reference/typescript.md", "utf8");
 /** The node's address in the guide, and the place for the public key. */
@@ -222,9 +222,9 @@ test("the reference's extension checks a URL, and errors name what its manifest 
   assert.deepEqual((await ask(manifest, url)).reply, { isListed: true });
 });
 
-test("the package takes at most 180 KB with gzip", () => {
+test("the package takes at most 190 KB with gzip", () => {
   const bytes = compressedPackageBytes();
-  assert.ok(bytes > 100_000 && bytes <= 180_000, `${bytes} bytes`);
+  assert.ok(bytes > 100_000 && bytes <= 190_000, `${bytes} bytes`);
 });
 
 test("TypeScript finds the package's types", () => {

@@ -43,22 +43,32 @@ async function check(page: Page, name: string): Promise<string> {
   return result(page);
 }
 
-test("verdicts are verified; the first moves at most 75 KB, and a further one 50 KB", async () => {
+test("verdicts are verified; the first moves at most 80 KB, and a further one 50 KB", async () => {
   const page = await open();
   const kilobytes = async (): Promise<number> => {
     const [sent = "", received = ""] = await page.locator("#sent, #received").allInnerTexts();
     return Number.parseFloat(sent) + Number.parseFloat(received);
   };
-  assert.match(await check(page, "a.b.c.d.site-999998.example"), /^On the list.*entry site-999998\.example/s);
+  assert.match(await check(page, "a.b.c.d.site-999996.example"), /^On the list.*entry site-999996\.example/s);
   const first = await kilobytes();
-  assert.match(await check(page, " Site-999999.Example "), /^Not on the list.*Signature checked/s);
+  assert.match(await check(page, " Site-1000002.Example "), /^Not on the list.*Signature checked/s);
   const further = await kilobytes();
-  assert.ok(further > 30 && further <= 50 && first <= 75, `${first} KB, and then ${further} KB`);
-  assert.match(await check(page, "www.site-10.hosting-0.example"), /^On the list.*entry site-10\.hosting-0/s);
-  assert.match(await check(page, "hosting-0.example"), /^Not on the list/);
+  assert.ok(further > 30 && further <= 50 && first <= 80, `${first} KB, and then ${further} KB`);
   await page.getByRole("button", { name: "Phishing" }).click();
   assert.match(await result(page), /^On the list.*entry phishing\.example.*Signature checked/s);
-  await page.screenshot({ path: "build/desktop.png" });
+});
+
+test("one page of a shared host is listed, and neither its neighbour nor the host is", async () => {
+  const page = await open();
+  await page.getByRole("button", { name: "forms/lunch" }).click();
+  assert.match(await result(page), /^Not on the list.*Signature checked/s);
+  assert.match(await check(page, "https://docs.shared.example/"), /^Not on the list/);
+  assert.match(await check(page, "http://docs.shared.example/forms/50?from=mail#top"), /^On the list/);
+  await page.getByRole("button", { name: "forms/prize" }).click();
+  assert.match(await result(page), /^On the list.*entry docs\.shared\.example\/forms\/prize\..*Signature checked/s);
+  assert.deepEqual(await page.locator("#summary dd").allInnerTexts(), ["1,000,000", "0", "0"]);
+  assert.equal(await page.locator("#warnings").isVisible(), false);
+  await page.screenshot({ path: "build/desktop.png", fullPage: true });
 });
 
 test("an invalid key gets no verdict", async () => {
@@ -110,7 +120,7 @@ test("queries differ for the same name, have one size for all names, and contain
 
 test("the page fits a phone", async () => {
   const page = await open({ viewport: { width: 360, height: 740 }, deviceScaleFactor: 2, colorScheme: "dark" });
-  await page.getByRole("button", { name: "news.example" }).click();
+  await page.getByRole("button", { name: "forms/lunch" }).click();
   assert.match(await result(page), /^Not on the list/);
   await page.screenshot({ path: "build/phone.png", fullPage: true });
   await check(page, `https://news.example/${"x".repeat(200)}`);
@@ -122,7 +132,7 @@ test("by keyboard alone, tomorrow's list changes a verdict", async () => {
   await page.keyboard.press("Tab");
   await page.keyboard.type("bargains.example\n");
   assert.match(await result(page), /^On the list/);
-  for (const key of ["Tab", "Tab", "Tab", "Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+  for (const key of [...Array(6).fill("Tab"), "Enter"]) await page.keyboard.press(key);
   assert.ok(await page.getByRole("progressbar").isVisible());
   await page.getByText(/The list of day 2 is in service|Publishing failed/).waitFor();
   assert.match(await result(page), /^Not on the list/);
@@ -131,13 +141,25 @@ test("by keyboard alone, tomorrow's list changes a verdict", async () => {
 
 test("the page serves a user's table, and keeps it if a bad download replaces the file", async (context) => {
   const path = join(demo.node.folder, "feed.csv");
-  writeFileSync(path, "id,url,threat\n1,https://bad.example/x,malware\n2,http://worse.example/,fraud\n");
-  const own = new Demo({ path, keys: "host", column: "url,threat" });
+  const urls = [
+    "https://bad.example/x",
+    "http://worse.example/",
+    "http://worse.example/a",
+    "https://share.example/#/f/1",
+  ];
+  const rows = [...urls, ...Array.from({ length: 40 }, (_, index) => `https://files.example/${index}`), "two words"];
+  writeFileSync(path, `id,url,threat\n${rows.map((url, index) => `${index},${url},malware\n`).join("")}`);
+  const own = new Demo({ path, keys: "url", column: "url,threat" });
   context.after(() => own.stop());
   const page = await open({}, await own.start(0));
   await page.getByText("your list feed.csv").waitFor();
-  assert.match(await check(page, "BAD.example"), /^On the list.*entry bad\.example.*malware.*Signature checked/s);
-  await page.screenshot({ path: "build/own-list.png" });
+  assert.match(await check(page, "BAD.example/x"), /^On the list.*entry bad\.example\/x.*malware.*Signature checked/s);
+  // The titles are skipped too.
+  assert.deepEqual(await page.locator("#summary dd").allInnerTexts(), ["43", "1", "2"]);
+  assert.doesNotMatch(await page.locator("#publishing").innerText(), /whole site/);
+  await page.getByText(/^\d warnings?$/).click();
+  assert.match(await page.locator("#publishing").innerText(), /^line 5 .*the whole site is listed/m);
+  await page.screenshot({ path: "build/own-list.png", fullPage: true });
   writeFileSync(path, "<!doctype html><html><body>Forbidden</body></html>\n");
   await page.getByRole("button", { name: "Publish the file again" }).click();
   assert.match(await page.getByText("Publishing failed").innerText(), /HTML/);

@@ -1,45 +1,49 @@
 /** Lists in several parts, in Chromium. A low limit on the node's rounds makes the parts tiny. */
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { connectIn } from "./chromium.js";
-import { changeField, changing } from "./proxy.js";
+import { type TestContext, test } from "node:test";
+import { LocalNode } from "../demo/local-node.js";
+import { connectIn, type SeriesInPage, seriesIn } from "./chromium.js";
+import { changeField, changing, ReverseProxy } from "./proxy.js";
 import { FILLER, Testbed } from "./testbed.js";
 
 const NAMES = FILLER.slice(0, 15_000);
 /** So many that each part has some. */
 const LISTED = NAMES.slice(0, 40);
 const UNLISTED = FILLER.slice(-40);
-const ANSWER_FIELD = 2;
+/** The numbers of fields in `QueryResponse`, and in each of its further parts. */
+const FIELD = { answer: 2, furtherParts: 5, partAnswers: 2 };
+/** A browser opens only this many connections to a server, so it could not fetch more hints at once. */
+const CONNECTIONS = 6;
 
 /** The uids of the parts of `sites`, in order. */
 let parts: string[] = [];
 
 const testbed: Testbed = new Testbed(async () => {
-  await testbed.node.control(["cluster", "limits", "max_bytes_per_round=65536"]);
+  await testbed.node.control(["cluster", "limits", "max_bytes_per_round=32768"]);
   await testbed.publish("sites", NAMES);
   await (await testbed.open("sites")).has("any.example");
-  parts = askedParts("GetHint");
-  assert.ok(parts.length >= 3, `${parts.length} parts`);
+  [parts = []] = askedParts("GetHint");
+  assert.ok(parts.length > CONNECTIONS, `${parts.length} parts`);
   testbed.proxy.reset();
 });
 const { node, proxy } = testbed;
 
-/** The round that each recorded call of a method names. Its uid is the first field, after the frame's header. */
-function askedParts(method: string): string[] {
-  return testbed.proxy.bodies(method).map((body) => body.toString("latin1", 7, 39));
+/** For each recorded call of a method, the uids of the rounds that it names. Each is a first field of 32 bytes. */
+function askedParts(method: string, from: ReverseProxy = testbed.proxy): string[][] {
+  return from.bodies(method).map((body) => body.toString("latin1").match(/(?<=\n )[0-9a-f]{32}/g) ?? []);
 }
 
-/** Lets the proxy hold the queries for the last part, until `release` is called. `isHeld` resolves with that many. */
-function holdLastPart(count: number): { isHeld: Promise<void>; release(): void } {
+/** Lets the proxy hold queries until `release` is called. `isHeld` resolves with that many. */
+function holdQueries(count: number): { isHeld: Promise<void>; release(): void } {
   let release = (): void => {};
   const released = new Promise<void>((resolve) => {
     release = resolve;
   });
   const isHeld = new Promise<void>((resolve) => {
     let left = count;
-    proxy.handler = async ({ method, body }, forward) => {
-      if (method !== "Query" || !body.includes(`${parts.at(-1)}`)) return forward();
+    proxy.handler = async ({ method }, forward) => {
+      if (method !== "Query") return forward();
       if (--left === 0) resolve();
       return released.then(forward);
     };
@@ -47,58 +51,151 @@ function holdLastPart(count: number): { isHeld: Promise<void>; release(): void }
   return { isHeld, release };
 }
 
-test("the keys of all parts are found, and no others", async () => {
-  const series = await testbed.open("sites");
+/**
+ * Checks a key, and returns the methods of each round trip. The relay answers nothing until a round trip has the given number of
+ * requests, so a client that waits for an answer before it has sent them all runs out of time.
+ */
+async function roundTrips(relay: ReverseProxy, series: SeriesInPage, sizes: number[]): Promise<string[][]> {
+  const trips: string[][] = [];
+  let waiting: { method: string; release(): void }[] = [];
+  relay.handler = async ({ method }, forward) => {
+    await new Promise<void>((release) => {
+      if (waiting.push({ method, release }) < (sizes[trips.length] ?? 1)) return;
+      trips.push(waiting.map(({ method }) => method).sort());
+      for (const { release } of waiting) release();
+      waiting = [];
+    });
+    return forward();
+  };
+  assert.equal(await series.has(`${LISTED[0]}`), true);
+  return trips;
+}
+
+/** A node or mirror of release 0.5. `make test-browser` names the folder with its programs. */
+function releasedServer(context: TestContext): LocalNode {
+  assert.ok(process.env.RELEASED_PROGRAMS, "RELEASED_PROGRAMS is not set");
+  const server = new LocalNode(process.env.RELEASED_PROGRAMS);
+  context.after(() => server.stop());
+  return server;
+}
+
+/** Opens `sites` through a relay in front of another server. */
+async function openAt(context: TestContext, server: LocalNode, publicKey: string) {
+  const relay = new ReverseProxy();
+  context.after(() => relay.stop());
+  await relay.start(server.webAddress, testbed.site.origin);
+  return { relay, series: seriesIn(await connectIn(testbed.page, relay.url), "sites", { publicKey }) };
+}
+
+async function assertAllFound(series: SeriesInPage): Promise<void> {
   const { matched, verified } = await series.getMany([...LISTED.map((name) => `www.${name}`), ...UNLISTED]);
   assert.deepEqual([matched, verified], [[...LISTED, ...UNLISTED.map(() => null)], true]);
+}
+
+test("the keys of all parts are found, and no others", async () => {
+  await assertAllFound(await testbed.open("sites"));
 });
 
-test("every key takes the same query in each part, and each hint is fetched once", async () => {
+test("a check takes two round trips, also if it is the first", async () => {
+  const series = await testbed.open("sites");
+  assert.deepEqual(await roundTrips(proxy, series, [1, 2]), [["GetShape"], ["GetHint", "Query"]]);
+  assert.deepEqual(await roundTrips(proxy, series, [1, 1]), [["GetShape"], ["Query"]]);
+});
+
+test("every key takes one query for all parts, and the hints are fetched once", async () => {
   const series = await testbed.open("sites");
   const keys = [...LISTED.slice(0, 8), "news.example", "not a name"];
   const verdicts = [];
   for (const key of keys) verdicts.push(await series.has(key).catch(({ reason }) => reason));
   assert.deepEqual(verdicts, [...Array(8).fill(true), false, "INVALID_KEY"]);
-  assert.deepEqual(askedParts("GetHint"), parts);
-  assert.deepEqual(askedParts("Query"), Array(keys.length).fill(parts).flat());
-  const sizes = proxy.bodies("Query").map((query) => query.length);
-  assert.deepEqual(sizes, Array(keys.length).fill(sizes.slice(0, parts.length)).flat());
+  assert.deepEqual(askedParts("GetHint"), [parts]);
+  assert.deepEqual(askedParts("Query"), Array(keys.length).fill(parts));
+  assert.equal(new Set(proxy.bodies("Query").map((query) => query.length)).size, 1);
 });
 
-test("a damaged answer of any part is an error for every key, and only after all parts have answered", async () => {
+test("a damaged answer of any part is an error for every key, and causes no further request", async () => {
   const series = await testbed.open("sites");
+  await series.has("any.example");
   // Decrypting a short answer fails at once. An altered one fails when its bucket is checked.
   const damages = [(answer: Buffer) => answer.subarray(1), (answer: Buffer) => Buffer.from(answer.toReversed())];
-  for (const part of parts) {
+  for (const part of parts.keys()) {
     for (const damage of damages) {
-      const damaging = changing("Query", (message) => changeField(message, ANSWER_FIELD, damage));
-      proxy.handler = (call, forward) => (call.body.includes(part) ? damaging(call, forward) : forward());
+      const damagePart = (answers: Buffer): Buffer => changeField(answers, FIELD.partAnswers, damage);
+      proxy.handler = changing("Query", (message) =>
+        part === 0
+          ? changeField(message, FIELD.answer, damage)
+          : changeField(message, FIELD.furtherParts, damagePart, part - 1),
+      );
       for (const key of [...LISTED.slice(0, 2), "news.example"]) {
         proxy.calls = [];
         await assert.rejects(series.has(key), { reason: "INCONSISTENT" });
-        assert.deepEqual(askedParts("Query"), parts);
+        assert.deepEqual(
+          proxy.calls.map(({ method }) => method),
+          ["GetShape", "Query"],
+        );
       }
     }
   }
 });
 
-test("after a hint has failed, the next lookup fetches only the missing ones", async () => {
+test("a response that lacks a part's answer is an error", async () => {
+  proxy.handler = changing("Query", (message) => changeField(message, FIELD.furtherParts, () => Buffer.alloc(0)));
+  await assert.rejects((await testbed.open("sites")).has("news.example"), { reason: "INCONSISTENT" });
+});
+
+test("after the hints have broken off, the next lookup fetches only the missing ones", async () => {
   const series = await testbed.open("sites");
-  proxy.handler = async ({ method, body }, forward) =>
-    method === "GetHint" && body.includes(`${parts[1]}`)
-      ? { status: 500, headers: { "access-control-allow-origin": "*" } }
-      : forward();
+  proxy.handler = async ({ method }, forward) => {
+    const reply = await forward();
+    // A tiny part's hint is one message, which follows five bytes of its frame.
+    return method === "GetHint" ? { ...reply, body: reply.body.subarray(0, 5 + reply.body.readUint32BE(1)) } : reply;
+  };
   await assert.rejects(series.has("filler-1.example"), { reason: "FOREIGN" });
   proxy.reset();
   assert.equal(await series.has("filler-1.example"), true);
-  assert.deepEqual(askedParts("GetHint"), parts.slice(1));
+  assert.deepEqual(askedParts("GetHint"), [parts.slice(1)]);
 });
 
-test("if the list is deleted between two parts, all verdicts come from the next one", async () => {
+test("a server that ends the hints without sending any is not asked again", async () => {
+  proxy.handler = async ({ method }, forward) => {
+    const { headers, ...reply } = await forward();
+    return method === "GetHint" ? { status: 200, headers: { ...headers, "grpc-status": 0 } } : { headers, ...reply };
+  };
+  const message = /the hint is invalid: it ends too early/;
+  await assert.rejects((await testbed.open("sites")).has("news.example"), { reason: "INCONSISTENT", message });
+  assert.equal(proxy.bodies("GetHint").length, 1);
+});
+
+test("a mirror of 0.5 gets the same query once for each part", async (context) => {
+  const mirror = releasedServer(context);
+  await mirror.startMirror("*", node, "sites");
+  const { relay, series } = await openAt(context, mirror, testbed.publicKey);
+  assert.equal(await series.has("news.example"), false);
+  assert.deepEqual(askedParts("Query", relay).flat().sort(), [...parts, ...parts.slice(1)].sort());
+  const [first, ...others] = relay.bodies("Query");
+  for (const other of others) assert.ok(first?.includes(other.subarray(-1_000)), "a part got another query");
+  await assertAllFound(series);
+  assert.equal(relay.bodies("GetHint").length, parts.length);
+});
+
+test("the parts of a list of 0.5 get their own queries, all at once", async (context) => {
+  const released = releasedServer(context);
+  await released.start("*");
+  await released.control(["cluster", "limits", "max_bytes_per_round=65536"]);
+  const publicKey = await released.createKey("sites.key");
+  await released.publish("sites", NAMES, "--keys=domain", "--sign-with=sites.key");
+  const { relay, series } = await openAt(context, released, publicKey);
+  await assertAllFound(series);
+  const count = relay.bodies("GetHint").length;
+  assert.ok(count > 1 && count <= CONNECTIONS, `${count} parts`);
+  assert.deepEqual(await roundTrips(relay, series, [1, count]), [["GetShape"], Array(count).fill("Query")]);
+});
+
+test("if the list is deleted between two requests with queries, all verdicts come from the next one", async () => {
   await testbed.publish("daily", NAMES.slice(0, 9_000));
   await testbed.publish("daily", NAMES.slice(LISTED.length));
   proxy.handler = async ({ method }, forward) => {
-    if (method === "Query" && new Set(askedParts("Query")).size === 2)
+    if (method === "Query" && proxy.bodies("Query").length === 2)
       await node.control(["series", "rollback", "daily", "--yes"]);
     return forward();
   };
@@ -112,10 +209,10 @@ test("by default a call has 30 seconds for each part, also while it waits in the
   context.after(() => visitor.close());
   await visitor.clock.install();
   await visitor.goto(testbed.site.origin);
-  /** The outcomes of five lookups of a new client, if the last part takes this long. The fifth waits for the others. */
+  /** The outcomes of five lookups of a new client, if the queries take this long. The fifth waits for the others. */
   const outcomesAfter = async (delayMs: number, options = {}): Promise<Set<unknown>> => {
     const client = await connectIn(visitor, proxy.url, options);
-    const { isHeld, release } = holdLastPart(4);
+    const { isHeld, release } = holdQueries(4);
     const outcomes = client.evaluate(
       (client, keys) => {
         const lookups = keys.map((key) => client.series("sites").has(key));

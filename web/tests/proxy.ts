@@ -98,8 +98,11 @@ export function changing(method: string, change: (message: Buffer) => Buffer): H
   };
 }
 
-/** Changes a field of bytes in a protobuf message, whose other fields are bytes or varints. An empty result removes the field. */
-export function changeField(message: Buffer, field: number, change: (content: Buffer) => Buffer): Buffer {
+/**
+ * Changes a field of bytes in a protobuf message, whose other fields are bytes or varints. An empty result removes the field. Of a
+ * repeated field, it changes the element with this index.
+ */
+export function changeField(message: Buffer, field: number, change: (content: Buffer) => Buffer, index = 0): Buffer {
   let position = 0;
   const readVarint = (): number => {
     const byte = message.readUint8(position++);
@@ -110,7 +113,7 @@ export function changeField(message: Buffer, field: number, change: (content: Bu
     const [start, tag, length] = [position, readVarint(), readVarint()];
     if (tag % 8 === 0) continue;
     position += length;
-    if (tag >> 3 !== field) continue;
+    if (tag >> 3 !== field || index-- > 0) continue;
     const content = change(message.subarray(position - length, position));
     const changed = content.length > 0 ? [...varint(tag), ...varint(content.length), ...content] : [];
     return Buffer.concat([message.subarray(0, start), Buffer.from(changed), message.subarray(position)]);

@@ -1,28 +1,26 @@
 /** The released packages against today's node, in Chromium. Never pack them again: pages in use have these bytes. */
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { LocalNode } from "../demo/local-node.js";
 import { Site } from "../demo/site.js";
 import type { Series, SeriesOptions } from "../src/index.js";
-import { startChromium } from "./chromium.js";
+import { startChromium, unpackRelease } from "./chromium.js";
 
 const RELEASES = ["0.4", "0.5"];
 
 const node = new LocalNode();
 let site: Site;
 let browser: Browser;
+/** The path of each release's package. */
+const paths = new Map<string, string>();
 
 before(async () => {
   const folder = join(node.folder, "site");
-  for (const release of RELEASES) {
-    mkdirSync(join(folder, release), { recursive: true });
-    execFileSync("tar", ["-xzf", `tests/silhouette-client-${release}.0.tgz`, "-C", join(folder, release)]);
-  }
+  for (const release of RELEASES) paths.set(release, unpackRelease(release, folder));
   writeFileSync(join(folder, "index.html"), "<!doctype html>");
   site = await Site.start(0, [folder]);
   await node.start(site.origin);
@@ -46,7 +44,7 @@ async function open(
   const series = await page.evaluateHandle(
     async ({ path, url, name, options }): Promise<Series> =>
       (await (await import(path)).connect(url)).series(name, options),
-    { path: `/${release}/package/build/src/index.js`, url: `http://${node.webAddress}`, name, options },
+    { path: `${paths.get(release)}`, url: `http://${node.webAddress}`, name, options },
   );
   const get = (series: Series, key: string): Promise<unknown> =>
     series.get(key).then(
@@ -85,6 +83,26 @@ test("a page of 0.4 refuses a hashed list, and gives no verdict", async () => {
   const get = await open("0.4", "hashed");
   for (const key of ["listed.example", "absent.example"])
     assert.deepEqual(await get(key), { reason: "CLIENT_TOO_OLD" });
+});
+
+test("a page of 0.5 refuses lists of URLs and of addresses, and gives no verdict", async () => {
+  const publicKey = await node.createKey("new.key");
+  for (const [kind, listed, absent] of [
+    ["url", "https://docs.shared.example/forms/prize", "https://docs.shared.example/"],
+    ["ip", "192.0.2.7", "198.51.100.7"],
+  ] as const) {
+    await node.publish(kind, [listed], `--keys=${kind}`, "--sign-with=new.key");
+    for (const options of [{ publicKey }, {}]) {
+      const get = await open("0.5", kind, options);
+      for (const key of [listed, absent]) assert.deepEqual(await get(key), { reason: "CLIENT_TOO_OLD" });
+    }
+  }
+});
+
+test("a page of 0.5 overlooks an exception within a listed domain, and reads the rest of the list", async () => {
+  await node.publish("excepted", ["||ads.example^", "@@||cdn.ads.example^"], "--keys=domain");
+  const get = await open("0.5", "excepted");
+  assert.deepEqual(await Promise.all(["ads.example", "cdn.ads.example", "news.example"].map(get)), ["", "", null]);
 });
 
 test("a page of 0.5 verifies signed lists, whole and in parts, and follows a rollback", async () => {

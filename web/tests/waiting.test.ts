@@ -189,6 +189,31 @@ test("a slow answer still counts after the second attempt has failed", async (co
   assert.equal(await lookup.outcome(), LISTED);
 });
 
+test("requests that have failed together are repeated one at a time", async (context) => {
+  const visitor = await Visitor.arrive(context);
+  let release = (): void => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  proxy.handler = async ({ method }, forward) => {
+    if (method === "GetShape") return forward();
+    return proxy.bodies(method).length === 1 ? { status: 504 } : released.then(forward);
+  };
+  const methods = ["GetHint", "Query"];
+  const failures = methods.map((method) =>
+    visitor.page.waitForEvent("requestfailed", (request) => request.url().endsWith(method)),
+  );
+  const lookup = await visitor.begin();
+  await Promise.all(failures);
+  // This outlasts the pauses of both.
+  await visitor.page.clock.runFor(1_000);
+  const attempts = await Promise.all(methods.map(async (method) => (await visitor.aborted(method)).length));
+  assert.deepEqual(attempts.sort(), [1, 2]);
+  release();
+  await visitor.page.clock.resume();
+  assert.equal(await lookup.outcome(), LISTED);
+});
+
 test("a silent server among healthy ones does not use up the budget of extra attempts", async (context) => {
   const visitor = await Visitor.arrive(context);
   for (let turn = 0; turn < 8; turn++) {

@@ -11,8 +11,8 @@ use anyhow::{Context as _, Result};
 
 use crate::{
     parts::{
-        AGENT, CAPACITY, CORES, CROWDS, DOMAINS, ETCD, GIGABYTE, LARGE_LIST, MIRRORS, PEERS, PUBLISHED, READERS,
-        RECOVERY, SCAN, SIZING,
+        AGENT, CAPACITY, CORES, CROWDS, DEFAULT_LIMITS, DOMAINS, ETCD, GIGABYTE, LARGE_LIST, MIRRORS, PEERS, PLANNED,
+        PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
     },
     plot::{Bar, ratios},
     report::{Report, Row},
@@ -31,24 +31,16 @@ const HEADLINES: [(&str, &str, &str); 8] = [
         "traffic of a new client's verified check of a URL against a million domains",
     ),
     (SIZING, "1,000,000,000 keys: first lookup", "traffic of a verified check against a billion password hashes"),
+    (SIZING, "1,000,000 keys: lookups per second and core", "checks per second and core, against a million hashes"),
+    (SIZING, "1,000,000,000 keys: lookups per second and core", "the same against a billion"),
     (
         PEERS,
         "a first lookup in a million pairs: traffic",
         "traffic of a new client's private lookup in a million pairs",
     ),
     (PEERS, "a lookup in a million pairs: the node's time", "the node's time for that lookup"),
-    (
-        ETCD,
-        "the leader is killed, until the next publication is durable",
-        "from killing the leader to the next durable write",
-    ),
-    (
-        ETCD,
-        "a step of 16 workers on a graph of 1,048,576 vertices",
-        "a step of 16 workers on a graph of a million vertices",
-    ),
+    (PEERS, "a further lookup in 65,536 pairs: traffic", "traffic of a further lookup in 65,536 pairs"),
     (ETCD, "a round of 4 workers with 250 pairs each", "a round of 4 workers with 250 pairs each"),
-    (ETCD, "a million pairs, until they are durable", "a million pairs, until they are durable"),
 ];
 
 /// Adds the report's figures to those of the repository in `root`, and writes its pages.
@@ -60,18 +52,21 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     let part = |part: &str| figures.rows().iter().filter(|row| row.part == part).collect::<Vec<_>>();
 
     let mut places = vec![
-        (SIZING, tables::sizing(&part(SIZING))),
+        (SIZING, tables::sizing(&part(SIZING), tables::MACHINES)),
         (CAPACITY, tables::capacities(&part(CAPACITY))?),
         (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"])),
     ];
     places.extend([PEERS, ETCD, AGENT].map(|name| (name, tables::beside_peers(&part(name)))));
     places.extend(
-        [LARGE_LIST, DOMAINS, GIGABYTE, SCAN, MIRRORS, CROWDS, READERS, RECOVERY]
+        [LARGE_LIST, DEFAULT_LIMITS, PLANNED, DOMAINS, GIGABYTE, SCAN, MIRRORS, CROWDS, READERS, RECOVERY]
             .map(|name| (name, tables::figures(&part(name)))),
     );
     for (name, table) in &mut places {
         *table = with_machines(table, &part(name));
     }
+    // These do not depend on the machine, or only as the table of machines does.
+    let by_size = [("traffic", tables::TRAFFIC), ("dollars", tables::DOLLARS), ("downloads", tables::DOWNLOADS)];
+    places.extend(by_size.map(|(name, titles)| (name, tables::sizing(&part(SIZING), titles))));
     fill(&root.join(PAGE), &places)?;
 
     let headlines = HEADLINES.iter().filter_map(|(name, work, wording)| {

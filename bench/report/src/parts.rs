@@ -4,6 +4,10 @@
 pub const SIZING: &str = "sizing";
 /// The other figures of the largest lists.
 pub const LARGE_LIST: &str = "large-list";
+/// Large lists under a cluster's default limits.
+pub const DEFAULT_LIMITS: &str = "default-limits";
+/// A list that is too large to measure, as the planner computes it.
+pub const PLANNED: &str = "planned";
 /// The bytes of checking a URL.
 pub const DOMAINS: &str = "domains";
 /// Private lookups beside other libraries. In each row, less is better.
@@ -30,8 +34,22 @@ pub const CAPACITY: &str = "capacity";
 pub const CORES: &str = "cores";
 
 /// The parts whose rows are kept in `bench/figures.json`.
-pub const PUBLISHED: [&str; 14] = [
-    SIZING, LARGE_LIST, DOMAINS, PEERS, GIGABYTE, ETCD, SCAN, MIRRORS, CROWDS, READERS, AGENT, RECOVERY, CAPACITY,
+pub const PUBLISHED: [&str; 16] = [
+    SIZING,
+    LARGE_LIST,
+    DEFAULT_LIMITS,
+    PLANNED,
+    DOMAINS,
+    PEERS,
+    GIGABYTE,
+    ETCD,
+    SCAN,
+    MIRRORS,
+    CROWDS,
+    READERS,
+    AGENT,
+    RECOVERY,
+    CAPACITY,
     CORES,
 ];
 

@@ -192,7 +192,8 @@ async fn bulk_reader(report: &mut Report, list: &PublicList) -> Result<()> {
     let (v1::Shape { round_uid, encoding_digest, .. }, plan) = parts(list.wire(&mirror)?).await?.remove(0);
     let (query, queries) = (vec![0; plan.query_bytes() as usize], plan.queries_per_call());
     let further_queries = vec![query.clone().into(); queries - 1];
-    let request = v1::QueryRequest { round_uid, encoding_digest, query: query.into(), further_queries };
+    let request =
+        v1::QueryRequest { round_uid, encoding_digest, query: query.into(), further_queries, ..Default::default() };
     list.wire(&mirror)?.retrieval.query(request.clone()).await?;
     let mut bulk = JoinSet::<()>::new();
     for _ in 0..CONNECTIONS {

@@ -1,4 +1,6 @@
-//! Signed lists with the default length of fingerprints: the bytes of checking a URL, and what publishing costs.
+//! Signed lists with the default length of fingerprints: the bytes of checking a URL or an address, and what publishing costs.
+
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use anyhow::{Result, ensure};
 use silhouette_client::Mode;
@@ -25,19 +27,82 @@ fn write_domain(number: u64, lines: &mut Vec<u8>) {
     lines.extend_from_slice(domain.as_bytes());
 }
 
-/// The bytes on the wire of a new client's first and second check.
+/// A fifth are pages of ten shared hosts, by user, by document and by parameter. The others are pages of sites of their own.
+fn write_url(number: u64, lines: &mut Vec<u8>) {
+    let (host, id) = (number / 5 % 10, scatter(number));
+    let url = match (number % 5, host % 3) {
+        (0, 0) => format!("https://shared{host}.example/user{}/repository/raw/{id:x}.exe", number / 500),
+        (0, 1) => format!("https://docs.shared{host}.example/forms/d/e/{id:x}/view"),
+        (0, _) => format!("https://shared{host}.example/uc?export=download&id={id:x}"),
+        _ => format!("http://site{}.tld{}.example/wp-content/{id:x}/login.php", number / 3, number / 3 % 400),
+    };
+    lines.extend_from_slice(url.as_bytes());
+}
+
+/// Nine tenths are IPv4 ranges from /24 to /32, spread evenly. The others are IPv6 ranges of /48 within one /12.
+fn write_range(number: u64, lines: &mut Vec<u8>) {
+    let (bits, free) = (scatter(number), number % 9);
+    let range = match number % 10 {
+        9 => format!("{}/48", Ipv6Addr::from_bits(u128::from(0x2a0 << 36 | bits >> 28) << 80)),
+        _ => format!("{}/{}", Ipv4Addr::from_bits((bits >> 32 >> free << free) as u32), 32 - free),
+    };
+    lines.extend_from_slice(range.as_bytes());
+}
+
+/// Bits that look random, and are 0 for 0.
+const fn scatter(number: u64) -> u64 {
+    let word = number.wrapping_mul(0x9E37_79B9_7F4A_7C15);
+    (word ^ word >> 29).wrapping_mul(0xBF58_476D_1CE4_E5B9)
+}
+
+/// The bytes on the wire of a new client's first and second check in each kind of tree, and how a publisher of URLs scales.
 pub(crate) async fn measure_domains(report: &mut Report) -> Result<()> {
-    let publisher = Publisher::new(cluster(1).await?)?;
-    publisher.publish_signed(&["--keys", "domain"], 0..1_000_000, write_domain).await?;
-    let reader = publisher.verified(&publisher.cluster.client()?)?;
-    for (name, most) in [("a new client checks a URL against a million domains", 75.0), ("each further check", 50.0)] {
-        let before = socket_bytes(publisher.node_id)?;
-        let found = reader.get_many(["https://a.b.site7.tld7.example/login"]).mode(Mode::Pir).await?;
-        ensure!(found.matched[0].is_some(), "a listed domain is absent");
-        let kilobytes = (socket_bytes(publisher.node_id)? - before) / 1e3;
-        report.add(Row::new(DOMAINS, name, "KB", kilobytes).goal(Bound::AtMost(most)))?;
+    let write_domain: fn(u64, &mut Vec<u8>) = write_domain;
+    for (kind, write_line, key, what, goals) in [
+        (
+            "domain",
+            write_domain,
+            "https://a.b.site7.tld7.example/login",
+            "a URL against a million domains",
+            [75.0, 50.0],
+        ),
+        (
+            "url",
+            write_url,
+            "shared0.example/user0/repository/raw/0.exe?a",
+            "a URL against a million URLs",
+            [80.0, 50.0],
+        ),
+        ("ip", write_range, "0.0.0.0", "an address against a million ranges", [90.0, 60.0]),
+    ] {
+        let publisher = Publisher::new(cluster(1).await?)?;
+        publisher.publish_signed(&["--keys", kind], 0..1_000_000, write_line).await?;
+        let reader = publisher.verified(&publisher.cluster.client()?)?;
+        let names = [format!("a new client checks {what}"), format!("each further check of {what}")];
+        for (name, most) in names.into_iter().zip(goals) {
+            let before = socket_bytes(publisher.node_id)?;
+            let found = reader.get_many([key]).mode(Mode::Pir).await?;
+            ensure!(found.matched[0].is_some(), "{key} is not listed");
+            let kilobytes = (socket_bytes(publisher.node_id)? - before) / 1e3;
+            report.add(Row::new(DOMAINS, name, "KB", kilobytes).goal(Bound::AtMost(most)))?;
+        }
+        publisher.cluster.passed();
     }
-    publisher.cluster.passed();
+    measure_growth(report).await
+}
+
+async fn measure_growth(report: &mut Report) -> Result<()> {
+    let figures = async |urls: u64| {
+        let publisher = Publisher::new(cluster(1).await?)?;
+        let cost = publisher.publish_signed(&["--keys", "url"], 0..urls, write_url).await?;
+        publisher.cluster.passed();
+        anyhow::Ok([cost.publisher_seconds, cost.publisher_bytes as f64 / MEBIBYTE])
+    };
+    let pairs = figures(5_000_000).await?.into_iter().zip(figures(500_000).await?);
+    for ((what, unit), (many, few)) in [("processor time", "s"), ("peak memory", "MiB")].into_iter().zip(pairs) {
+        let row = Row::new(DOMAINS, format!("the publisher's {what} for five million URLs"), unit, many);
+        report.add(row.beside("a tenth of them", few).ratio_goal(Bound::AtMost(12.0)))?;
+    }
     Ok(())
 }
 

@@ -96,6 +96,7 @@ impl QueriedNode {
             round_uid: uid.to_string(),
             encoding_digest: shape.encoding_digest,
             further_queries: vec![query.clone(); TOGETHER.min(plan.queries_per_call()) - 1],
+            further_parts: Vec::new(),
             query,
         };
         let clients = (0..CLIENTS).map(|_| cluster.node(0).wire()).collect::<Result<_>>()?;

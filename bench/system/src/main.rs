@@ -1,6 +1,7 @@
 //! `silhouette-bench-system`: measures clusters of real nodes on loopback, beside etcd. `make bench` and `make loadtest`
 //! run it.
 
+mod check_costs;
 mod cores;
 mod crowds;
 mod etcd;
@@ -9,6 +10,7 @@ mod growth;
 mod hashed_lists;
 mod iteration;
 mod levels;
+mod limits;
 mod load;
 mod lookups;
 mod memory;
@@ -100,7 +102,7 @@ enum Command {
     },
     /// Failover over slow links, and the effects of very large open rounds.
     Recovery,
-    /// The bytes of checking a URL against a million signed domains.
+    /// The bytes of a check against a million signed domains, URLs or ranges, and the publisher of URLs.
     Domains,
     /// Publishing ten million keys as a signed list, beside the same without `--keys`.
     HashedLists,
@@ -110,6 +112,8 @@ enum Command {
         #[arg(long, default_value = MEDIUM_KEYS, value_parser = parse_keys)]
         keys: u64,
     },
+    /// Lists of 24.5 and 100 million keys under the default limits, and the plan for two billion.
+    Limits,
     /// One large signed list of hashes. A billion keys need 20 GiB of memory, and 32 GB in TMPDIR.
     LargeList {
         /// Its size, such as 1e9.
@@ -166,6 +170,7 @@ async fn main() -> Result<()> {
             hashed_lists::measure_domains(report).await?;
             hashed_lists::measure_publishing(report).await?;
             sizes::measure_up_to(report, parse_keys(MEDIUM_KEYS)?).await?;
+            limits::measure(report).await?;
             sizes::measure_large(report, keys).await?;
             crowds::measure(report, parse_keys(MEDIUM_KEYS)?).await?;
             mirrors::measure(report).await?;
@@ -187,6 +192,7 @@ async fn main() -> Result<()> {
         Command::Domains => hashed_lists::measure_domains(report).await,
         Command::HashedLists => hashed_lists::measure_publishing(report).await,
         Command::Sizes { keys } => sizes::measure_up_to(report, keys).await,
+        Command::Limits => limits::measure(report).await,
         Command::LargeList { keys } => sizes::measure_large(report, keys).await,
         Command::Crowds { keys } => crowds::measure(report, keys).await,
         Command::Overload { keys } => crowds::measure_overload(report, keys).await,

@@ -53,7 +53,7 @@ async fn rate(list: &PublicList, mirrors: &[Node]) -> Result<f64> {
     let (v1::Shape { round_uid, encoding_digest, .. }, plan) = parts(list.wire(&mirrors[0])?).await?.remove(0);
     // The time that an answer takes does not depend on the query.
     let query = vec![0; plan.query_bytes() as usize].into();
-    let request = v1::QueryRequest { round_uid, encoding_digest, query, further_queries: Vec::new() };
+    let request = v1::QueryRequest { round_uid, encoding_digest, query, ..Default::default() };
     let clients = mirrors.iter().flat_map(|mirror| (0..CLIENTS_PER_MIRROR).map(|_| list.wire(mirror)));
     let clients = clients.map(|wire| Ok((wire?.retrieval, request.clone()))).collect::<Result<Vec<_>>>()?;
     let query_for = |time| {

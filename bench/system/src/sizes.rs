@@ -1,33 +1,28 @@
 //! What a signed list costs by its size: it is published on one node, read, replaced twice under readers, and checked.
 
-use std::{
-    ops::Range,
-    process,
-    time::{Duration, Instant},
-};
+use std::{ops::Range, time::Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use futures::future::join_all;
 use silhouette_client::{Mode, Series};
 use silhouette_harness::cluster::Cluster;
 use silhouette_report::{
-    bandwidth::Buffer,
     parts::{GUARDS, LARGE_LIST, SIZING},
     report::{Bound, Report, Row, grouped},
 };
-use tokio::{select, task::block_in_place, time::sleep};
+use tokio::{select, time::sleep};
 
 use crate::{
+    check_costs::Checker,
     rounds::configuration,
     signed_list::{Cost, Publisher, hash, parts},
-    usage::{cpu_seconds, socket_bytes},
 };
 
 const MEBIBYTE: f64 = (1 << 20) as f64;
 /// The node's budget and the goal for its peak: enough to replace a billion keys.
 const NODE_BYTES: u64 = 17 << 30;
 /// The largest part that a publisher makes.
-const PART_BYTES: u64 = 1_400 << 20;
+pub(crate) const PART_BYTES: u64 = 1_400 << 20;
 /// The size of the list that a larger one's time per key is compared with.
 const REFERENCE_KEYS: u64 = 10_000_000;
 
@@ -38,10 +33,6 @@ const PAUSE_FACTOR: u32 = 20;
 const VERDICTS: u64 = 200;
 /// Keys of one lookup. Their queries share a pass if they wait at the same time.
 const VERDICTS_AT_ONCE: usize = 4;
-
-/// How often lookups and plain reads take turns, and the least time of each: processor time is counted in steps of 10 ms.
-const TURNS: usize = 5;
-const TURN: Duration = Duration::from_secs(1);
 
 /// Measures each power of ten from 10,000 keys on.
 pub(crate) async fn measure_up_to(report: &mut Report, most_keys: u64) -> Result<()> {
@@ -150,46 +141,28 @@ impl Run {
     }
 
     async fn measure_lookups(&self, report: &mut Report) -> Result<()> {
-        let (reader, node_id) = (self.new_reader()?, self.publisher.node_id);
-        let look_up = async || {
-            ensure!(verdicts(&reader, &[7]).await?[0].is_listed, "a listed key is absent");
-            Ok(())
-        };
-        let kilobytes = async || {
-            let before = socket_bytes(node_id)?;
-            look_up().await?;
-            anyhow::Ok((socket_bytes(node_id)? - before) / 1e3)
-        };
-        report.add(self.row_with_goal("first lookup", "KB", kilobytes().await?, 1_700.0))?;
-        report.add(self.row(SIZING, "further lookup", "KB", kilobytes().await?))?;
+        let checker = Checker::new(&self.publisher, hash(7))?;
+        for (lookup, most) in [("first lookup", 900.0), ("further lookup", 430.0)] {
+            let traffic = checker.traffic().await?;
+            report.add(self.row_with_goal(lookup, "KB", traffic.total(), most))?;
+            report.add(self.row(SIZING, &format!("{lookup}, sent"), "KB", traffic.sent))?;
+            report.add(self.row(SIZING, &format!("{lookup}, received"), "KB", traffic.received))?;
+        }
 
         let plans = parts(self.publisher.cluster.node(0).wire()?).await?;
         let download: u64 = plans.iter().map(|(_, plan)| plan.encoding_bytes()).sum();
         let matrices: u64 = plans.iter().map(|(_, plan)| plan.matrix_bytes()).sum();
+        let part_bytes = plans.iter().map(|(shape, plan)| shape.capacity * u64::from(plan.shape().row_bytes())).max();
+        report.add(self.row(SIZING, "parts", "", plans.len() as f64))?;
+        report.add(self.row(SIZING, "size of a part", "MiB", part_bytes.unwrap_or(0) as f64 / MEBIBYTE))?;
         report.add(self.row(SIZING, "download", "KB", download as f64 / 1e3))?;
         report.add(self.row(SIZING, "memory to serve", "MiB", matrices as f64 / MEBIBYTE))?;
 
-        // No cache holds a gibibyte, so a longer read takes proportionally longer.
-        let buffer_bytes = matrices.min(1 << 30);
-        let buffer = self.reference.map(|_| Buffer::new(buffer_bytes as usize)).transpose()?;
-        let (mut seconds, mut ratios) = (Vec::new(), Vec::new());
-        for _ in 0..TURNS {
-            let lookup = processor_seconds(node_id, &look_up).await?;
-            seconds.push(lookup);
-            if let Some(buffer) = &buffer {
-                let read = async || {
-                    block_in_place(|| buffer.read());
-                    Ok(())
-                };
-                let reading = processor_seconds(process::id(), &read).await? * matrices as f64 / buffer_bytes as f64;
-                ratios.push(lookup / reading);
-            }
-        }
-        let rates = seconds.iter().map(|seconds| seconds.recip()).collect();
+        let times = checker.times(self.reference.map(|_| matrices)).await?;
+        let rates = times.seconds.iter().map(|seconds| seconds.recip()).collect();
         report.add(Row::median_of(SIZING, self.name("lookups per second and core"), "", rates))?;
-        if buffer.is_some() {
-            let name = self.name("the node's processor time for a lookup");
-            report.add(Row::median_of(LARGE_LIST, name, "times a plain read", ratios).goal(Bound::AtMost(1.4)))?;
+        if self.reference.is_some() {
+            report.add(times.beside_plain_read(LARGE_LIST, self.name("the node's processor time for a lookup")))?;
         }
         Ok(())
     }
@@ -267,14 +240,4 @@ async fn verdicts(reader: &Series, keys: &[u64]) -> Result<Vec<Verdict>> {
     let found = reader.get_many(keys.iter().copied().map(hash)).mode(Mode::Pir).await?;
     let round = found.edition.number();
     Ok(keys.iter().zip(found.matched).map(|(&key, entry)| Verdict { round, key, is_listed: entry.is_some() }).collect())
-}
-
-/// Repeats some work for a turn, and returns the mean processor time that it takes this process.
-async fn processor_seconds(process: u32, work: &impl AsyncFn() -> Result<()>) -> Result<f64> {
-    let (before, begun, mut count) = (cpu_seconds(process)?, Instant::now(), 0);
-    while begun.elapsed() < TURN {
-        work().await?;
-        count += 1;
-    }
-    Ok((cpu_seconds(process)? - before) / f64::from(count))
 }

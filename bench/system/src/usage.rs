@@ -53,13 +53,20 @@ pub(crate) fn cpu_seconds(id: u32) -> Result<f64> {
     Ok(ticks.sum::<Result<f64, _>>()? / TICKS)
 }
 
-/// Bytes that the open connections of a process have sent and received.
+/// Bytes that the open connections of a process have sent and received, together.
 pub(crate) fn socket_bytes(id: u32) -> Result<f64> {
+    Ok(sent_and_received(id)?.iter().sum())
+}
+
+/// The same for each direction.
+pub(crate) fn sent_and_received(id: u32) -> Result<[f64; 2]> {
     let output = Command::new("ss").args(["-H", "-O", "-t", "-i", "-n", "-p"]).output().context("cannot run ss")?;
     let (text, owner) = (String::from_utf8_lossy(&output.stdout), format!("pid={id},"));
-    let words = text.lines().filter(|line| line.contains(&owner)).flat_map(str::split_whitespace);
-    let counts = words.filter_map(|word| word.strip_prefix("bytes_sent:").or(word.strip_prefix("bytes_received:")));
-    Ok(counts.map(str::parse::<f64>).sum::<Result<f64, _>>()?)
+    let sum = |name: &str| {
+        let words = text.lines().filter(|line| line.contains(&owner)).flat_map(str::split_whitespace);
+        words.filter_map(|word| word.strip_prefix(name)).map(str::parse::<f64>).sum::<Result<f64, _>>()
+    };
+    Ok([sum("bytes_sent:")?, sum("bytes_received:")?])
 }
 
 /// The peak memory of a process; `None` once it has ended.

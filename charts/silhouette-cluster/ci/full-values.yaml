@@ -83,6 +83,18 @@ lists:
     podTemplate:
       spec:
         priorityClassName: batch
+  - name: phishing
+    schedule: "@hourly"
+    keys: Url
+    sources:
+      - url: https://feeds.example/urls.txt
+      - secretName: reports-url
+        column: url
+    allowlists:
+      - url: https://intranet.example/partners.csv
+        column: site
+        secretName: intranet-headers
+    allow: ["https://forms.example/our-survey"]
   - name: prices
     url: https://feeds.example/prices.tsv
     schedule: "@daily"

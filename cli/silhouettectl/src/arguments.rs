@@ -180,7 +180,7 @@ mod tests {
             "silhouettectl round publish r1 --worker w0",
             "silhouettectl round get r1",
             "silhouettectl series publish s",
-            "silhouettectl series publish s --from x --from-url-file y",
+            "silhouettectl series publish s --from x --allow y",
             "silhouettectl series publish s --from x --keys domains",
             "silhouettectl series publish s --from x --column url",
             "silhouettectl series publish s --from x --sign-with s.key",

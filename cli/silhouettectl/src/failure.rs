@@ -24,6 +24,9 @@ pub(crate) enum Failure {
     /// The input is missing or malformed.
     #[error(transparent)]
     Input(#[from] InputError),
+    /// One of the several downloads of a list has failed.
+    #[error("{title}: {cause}")]
+    InSource { title: String, cause: Box<Self> },
     /// A dry run found that the command would be refused.
     #[error("the command would be refused: {0}")]
     WouldBeRefused(String),
@@ -101,6 +104,7 @@ impl Failure {
     pub(crate) fn exit(&self) -> Exit {
         match self {
             Self::Call(error) => Exit::of_reason(error.known_reason(), error.is_retryable()),
+            Self::InSource { cause, .. } => cause.exit(),
             // A reader such as `head` has seen enough of a command that would not end by itself.
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => Exit::Done,
             Self::WouldBeRefused(_)
@@ -146,6 +150,7 @@ impl Failure {
                 )
             ),
             Self::Input(InputError::Download { cause, .. }) => cause.is_permanent(),
+            Self::InSource { cause, .. } => cause.is_permanent(),
             Self::InvalidPairs(_) => true,
             _ => self.exit() == Exit::Usage,
         }

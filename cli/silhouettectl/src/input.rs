@@ -206,6 +206,11 @@ impl fmt::Display for Source {
 }
 
 impl Source {
+    /// What stays the same in every publication from this source. It must not be shown.
+    pub(crate) fn identity(&self) -> String {
+        if let Self::Url(url) = self { url.identity() } else { self.to_string() }
+    }
+
     /// Like [`Source::publication`], but also accepts input in which no key has a value.
     pub(crate) fn publication_or_keys(
         &self,

@@ -38,11 +38,13 @@ mod description;
 mod error;
 mod messages;
 mod padding;
+mod target;
 
 pub use assembly::Assembly;
 pub use description::Description;
 pub use error::Inconsistency;
 pub use padding::pad_keys;
+pub use target::QueryTarget;
 
 #[cfg(test)]
 mod tests;

@@ -7,12 +7,12 @@ use proptest::prelude::*;
 use prost::Message as _;
 use silhouette_fuzz::{config, disturbed, within};
 use silhouette_pir::{
-    Database, Plan, hint_digest,
+    AnswerError, Database, Encryptor, Plan, hint_digest,
     okvs::{CellSeed, Encoding, HashSeed, ValueLayout, encode, public_capacity},
 };
 use silhouette_proto::v1;
 
-use crate::{Description, description::MAX_EXPECTED_LOOKUPS, pad_keys};
+use crate::{Description, QueryTarget, description::MAX_EXPECTED_LOOKUPS, pad_keys};
 
 const THREADS: NonZeroUsize = NonZeroUsize::MIN;
 
@@ -28,13 +28,17 @@ struct Round {
 
 impl Round {
     fn encode(seed: u8) -> Self {
+        Self::with_value(seed, "8 bytes!")
+    }
+
+    fn with_value(seed: u8, value: &str) -> Self {
         let capacity = public_capacity(1_000, None).expect("a capacity");
         let plan = Plan::new(capacity, ValueLayout::Fixed { bytes: 8 }, 6).expect("a plan");
         let (dimensions, lwe) = (plan.shape(), plan.lwe());
         let (hash_seed, cell_seed) = (HashSeed::from_bytes([seed; 32]), CellSeed::from_bytes([!seed; 32]));
         let accept = |encoding: &_| plan.accepts(encoding, THREADS);
         let encoding =
-            encode(&[("key", "8 bytes!")], dimensions, &hash_seed, &cell_seed, THREADS, accept).expect("an encoding");
+            encode(&[("key", value)], dimensions, &hash_seed, &cell_seed, THREADS, accept).expect("an encoding");
         let database = Database::new(&plan, &encoding, THREADS).expect("a database");
         let hint = database.hint(THREADS).to_bytes();
         let shape = v1::Shape {
@@ -71,8 +75,56 @@ impl Round {
             answer: answer(&request.query),
             further_answers: request.further_queries.iter().map(answer).collect(),
             shape: Some(self.shape.clone()),
+            further_parts: Vec::new(),
         }
     }
+}
+
+#[test]
+fn one_query_opens_the_key_in_each_round_with_the_same_seed() {
+    let rounds = [Round::with_value(1, "part one"), Round::with_value(1, "part two")];
+    let target = QueryTarget::new(rounds.iter().map(Round::description).collect()).expect("they are alike");
+    let Description { plan, parameters, .. } = target.rounds()[0];
+    let (query, secret) = Encryptor::new(plan, parameters).expect("they match").query(b"key").expect("a query");
+    let queries = [Bytes::from(query)];
+    let request = target.request(&queries);
+    assert_eq!(request.further_parts, [target.rounds()[1].part_encoding()]);
+
+    // This is how a server of Silhouette 0.5 answers.
+    let mut response = rounds[0].answer(&request);
+    assert!(target.read_answers(response.clone(), 1).is_err());
+    let [remaining] = &target.remaining_requests(&queries, &response)[..] else { unreachable!("one is unanswered") };
+    assert_eq!((&remaining.query, &remaining.encoding_digest), (&request.query, &rounds[1].shape.encoding_digest));
+    QueryTarget::merge(&mut response, vec![rounds[1].answer(remaining)]);
+    assert!(target.remaining_requests(&queries, &response).is_empty());
+
+    let damages: [fn(&mut v1::PartAnswers); 2] = [|part| part.answers.clear(), |part| part.encoding_digest.clear()];
+    for damage in damages {
+        let mut damaged = response.clone();
+        damage(&mut damaged.further_parts[0]);
+        assert!(target.read_answers(damaged, 1).is_err());
+    }
+    let answers = target.read_answers(response, 1).expect("answers").remove(0);
+    let [one, two] = rounds.map(|round| round.description().read_decryptor(&round.hint).expect("a hint"));
+    let values = secret.open_each(&[(&one, &answers[0]), (&two, &answers[1])]);
+    assert_eq!(values, Ok(vec![Some(b"part one".to_vec()), Some(b"part two".to_vec())]));
+}
+
+#[test]
+fn a_call_about_many_rounds_has_fewer_queries() {
+    let per_call = |rounds| QueryTarget::new(vec![ROUND.description(); rounds]).expect("alike").queries_per_call();
+    assert_eq!([1, 2, 4, 16].map(per_call), [64, 64, 32, 8]);
+}
+
+#[test]
+fn rounds_with_different_seeds_share_no_query() {
+    let other = Round::encode(2);
+    assert_eq!(QueryTarget::new(vec![ROUND.description(), other.description()]), None);
+    let reader = ROUND.description().read_hint(&ROUND.hint).expect("a hint");
+    let (query, secret) = reader.encryptor().query(b"key").expect("a query");
+    let decryptor = other.description().read_decryptor(&other.hint).expect("a hint");
+    let answer = other.database.answer(&query).expect("an answer");
+    assert_eq!(secret.open_each(&[(&decryptor, &answer)]), Err(AnswerError::OtherRound));
 }
 
 #[test]

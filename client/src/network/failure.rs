@@ -86,12 +86,20 @@ impl Failure {
 #[derive(Debug, Default)]
 pub(crate) struct AttemptErrors {
     refused: Option<Refusal>,
+    /// The refusal of a mirror that excludes the round. It counts only if no other server has failed, since that one may have it.
+    excluded: Option<Refusal>,
     last: Option<Failure>,
     ambiguous: Option<String>,
 }
 
 impl AttemptErrors {
     pub(crate) fn add(&mut self, failure: Failure) {
+        if let Failure::Refused(refusal) = &failure
+            && refusal.is_excluded_by_mirror()
+        {
+            self.excluded = Some(refusal.clone());
+            return;
+        }
         if failure.is_ambiguous() {
             self.ambiguous = Some(failure.cause());
         }
@@ -108,6 +116,7 @@ impl AttemptErrors {
     /// Clears the failures after progress. If the answer to a change was lost, its outcome remains unknown.
     pub(crate) fn progressed(&mut self) {
         self.refused = None;
+        self.excluded = None;
         self.last = None;
     }
 
@@ -129,7 +138,8 @@ impl AttemptErrors {
             (None, Some(Failure::Foreign { code, message })) => {
                 Error::Foreign { code: format!("{code:?}"), message, request: None }
             }
-            (None, _) => Error::timed_out(what, after),
+            (None, None) => self.excluded.map_or_else(|| Error::timed_out(what, after), Error::Refused),
+            (None, Some(_)) => Error::timed_out(what, after),
         }
     }
 }

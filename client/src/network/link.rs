@@ -95,6 +95,11 @@ impl Link {
         self.connection.get_or_init(|| Box::pin(self.open(settings))).await.clone()
     }
 
+    /// Whether an earlier call has opened it.
+    pub(super) fn is_open(&self) -> bool {
+        self.connection.get().is_some_and(Result::is_ok)
+    }
+
     /// Whether it could not be opened.
     pub(super) fn has_failed(&self) -> bool {
         self.connection.get().is_some_and(Result::is_err)

@@ -218,10 +218,11 @@ impl RetryingCall {
         if let Failure::Refused(refusal) = &failure
             && refusal.is(Reason::RoundNotFound)
             && refusal.try_again() == TryAgain::Elsewhere
+            && !refusal.is_excluded_by_mirror()
             && self.call.route.is_some_and(|route| route.is_for_list)
         {
-            // A mirror asks the cluster before it says so, unless it does not serve the series at all. Waiting for a server
-            // that is down would hold every reader up after a rollback.
+            // A mirror asks the cluster before it says so. Waiting for a server that is down would hold every reader up after
+            // a rollback.
             let (mut down, up) =
                 (self.network.directory().addresses(), self.network.directory().reachable(Instant::now()));
             down.retain(|address| !up.contains(address));

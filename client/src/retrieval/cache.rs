@@ -112,6 +112,7 @@ impl RoundCache {
         let round = cached.find(|round| round.has_parts(&shapes)).cloned();
         let list =
             CachedList { chosen: Arc::new(chosen), round: round.unwrap_or_else(|| CachedRound::new(last, others)) };
+        list.round.parts().zip(&shapes).for_each(|(part, shape)| part.note_downloads(shape));
 
         let readers = readers.entry(choice.series.to_owned()).or_default();
         let reader = readers.entry(choice.public_keys.to_vec()).or_default();
@@ -203,6 +204,7 @@ impl RoundCache {
     fn insert(&self, shape: &Shape) -> Arc<CachedRound> {
         let mut contents = self.contents.lock();
         if let Some(cached) = contents.find(|cached| cached.has_data_of(shape)) {
+            cached.note_downloads(shape);
             return cached;
         }
         let (round, mut rounds) = (CachedRound::new(shape, &[]), 1);
@@ -329,6 +331,7 @@ mod tests {
         };
         assert!(Arc::ptr_eq(&first, &cache.insert(&Shape::from_wire(&closed).expect("a description"))));
         assert_eq!(cached(&cache), [1]);
+        assert_eq!(first.latest_shape().downloads(), crate::Downloads::Forbidden);
     }
 
     #[test]

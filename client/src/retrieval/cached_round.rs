@@ -4,13 +4,14 @@ use std::{
     fmt, iter,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
 use silhouette_pir::Client as Reader;
 
 use super::{Shape, download::Download, slot::Slot};
+use crate::Downloads;
 
 /// A hint and the public matrix, which is as long as a query, take about this many times their packed size in memory.
 const EXPANSION: u64 = 4;
@@ -18,6 +19,8 @@ const EXPANSION: u64 = 4;
 /// Cached data of one round. A Ready round never changes, so the data cannot become outdated.
 pub(crate) struct CachedRound {
     pub(crate) shape: Shape,
+    /// What a server has last said about downloads. An owner may open or close them at any time.
+    allows_downloads: AtomicBool,
     /// Whether a majority gave this description. Clones of a client share the cache, but may differ in whom they trust.
     pub(super) is_agreed: AtomicBool,
     /// Created from the hint for the first query.
@@ -41,6 +44,7 @@ impl CachedRound {
     fn with(shape: &Shape, encoding: Slot<Download>, others: Vec<Arc<Self>>) -> Arc<Self> {
         Arc::new(Self {
             shape: *shape,
+            allows_downloads: AtomicBool::new(shape.downloads() == Downloads::Allowed),
             is_agreed: AtomicBool::new(false),
             reader: Slot::default(),
             has_older_node: AtomicBool::new(false),
@@ -54,6 +58,16 @@ impl CachedRound {
     pub(super) fn for_forked_process(&self) -> Arc<Self> {
         let others = self.others.iter().map(|part| part.for_forked_process()).collect();
         Self::with(&self.shape, self.encoding.without_transfer(), others)
+    }
+
+    /// Records what another description of the same data says about downloads.
+    pub(super) fn note_downloads(&self, latest: &Shape) {
+        self.allows_downloads.store(latest.downloads() == Downloads::Allowed, Ordering::Relaxed);
+    }
+
+    /// Its description, with what a server has last said about downloads.
+    pub(crate) fn latest_shape(&self) -> Shape {
+        self.shape.with_downloads(self.allows_downloads.load(Ordering::Relaxed))
     }
 
     /// All parts of the list that this round ends, in order.

@@ -81,7 +81,7 @@ async fn ask_all(
         match answer {
             Ok(response) if choice.is_conclusive(&response) => return Ok(response),
             Ok(response) => doubtful.push(response),
-            Err(Error::Refused(refusal)) if refusal.is(Reason::RoundNotFound) => {
+            Err(Error::Refused(refusal)) if refusal.is(Reason::RoundNotFound) && !refusal.is_excluded_by_mirror() => {
                 if refusal.try_again() == TryAgain::Never {
                     return Err(Error::Refused(refusal));
                 }
@@ -90,7 +90,8 @@ async fn ask_all(
             Err(_) => {}
         }
     }
-    // A mirror may not serve a series at all. But if it lacks a list that no other server confirms, that list was rolled back.
+    // A mirror of 0.5 does not say if it excludes a series. But if it lacks a list that no other server confirms, that list was
+    // rolled back.
     if let Some(refusal) = withdrawn.filter(|_| doubtful.iter().all(|response| response.possibly_old)) {
         return Err(Error::Refused(refusal));
     }

@@ -4,17 +4,22 @@ use std::{
     fmt,
     future::{Future, IntoFuture},
     pin::Pin,
-    sync::{Arc, atomic::Ordering},
+    slice,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use silhouette_lookup::{Description, pad_keys};
+use futures_util::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream};
+use silhouette_lookup::{QueryTarget, pad_keys};
 
 use super::{
     Answers, CachedRound, Method, Mode, Retrieval, Traffic, agreement,
     download::Download,
     electorate::Electorate,
     plan,
+    progress::JointProgress,
     queries::{Querier, Share, UnopenedAnswers, copies},
     source::Source,
     transfer::{DOWNLOADING, compute},
@@ -26,39 +31,44 @@ use crate::{Agreement, Error, Progress, Reason, RoundName, network::Call, reques
 pub struct GetMany<'a> {
     source: Source,
     round: RoundName,
-    /// Present if the round is read as a part of a list.
-    part: Option<Part>,
+    /// Present if a list is read.
+    parts: Option<Parts>,
     keys: Vec<Vec<u8>>,
     exactly: Option<u32>,
     mode: Mode,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
 }
 
-/// A round of a list that has just been chosen. Its description is used whatever concurrent calls put into the cache.
-pub(super) struct Part {
-    pub(super) round: Arc<CachedRound>,
+/// Rounds of a list that has just been chosen. Their descriptions are used whatever concurrent calls put into the cache.
+pub(super) struct Parts {
+    /// One round, or several that answer the same queries.
+    pub(super) rounds: Vec<Arc<CachedRound>>,
     /// The last part, which stands for the whole list.
     pub(super) list: Arc<CachedRound>,
     pub(super) share: Arc<Share>,
 }
 
+/// The value of each key in one round.
+pub(super) type Values = Vec<Option<Vec<u8>>>;
+
 /// What has arrived for a call, before anything is decrypted or decoded.
 pub(super) struct Delivery {
-    round: Arc<CachedRound>,
-    /// `None` if the round's encoding was downloaded instead.
+    /// At least one.
+    rounds: Vec<Arc<CachedRound>>,
+    /// `None` if the encodings were downloaded instead.
     answers: Option<Vec<UnopenedAnswers>>,
     traffic: Traffic,
 }
 
 impl<'a> GetMany<'a> {
     pub(crate) fn new(source: Source, round: RoundName, keys: Vec<Vec<u8>>) -> Self {
-        Self { source, round, part: None, keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
+        Self { source, round, parts: None, keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
     }
 
-    /// Looks up keys in one part of a list.
-    pub(super) fn in_part(source: Source, part: Part, keys: Vec<Vec<u8>>, exactly: Option<u32>) -> Self {
-        let round = part.round.shape.uid().into();
-        Self { part: Some(part), exactly, ..Self::new(source, round, keys) }
+    /// Looks up the same keys in some parts of a list.
+    pub(super) fn in_parts(source: Source, parts: Parts, keys: Vec<Vec<u8>>, exactly: Option<u32>) -> Self {
+        let round = parts.list.shape.uid().into();
+        Self { parts: Some(parts), exactly, ..Self::new(source, round, keys) }
     }
 
     /// Makes exactly this many lookups, no matter how many keys there are, even if there are none. The requests then
@@ -95,7 +105,7 @@ impl<'a> GetMany<'a> {
 
     async fn run(mut self) -> Result<Answers, Error> {
         let delivery = self.receive_if_needed().await?;
-        self.open(delivery).await
+        self.open_round(delivery).await
     }
 
     /// Makes all requests; `None` if there is nothing to look up.
@@ -112,8 +122,8 @@ impl<'a> GetMany<'a> {
     /// Makes all requests. If a server contradicts a description that may come from the cache, the round is described again,
     /// so that one wrong description does not spoil later calls.
     async fn receive(&mut self) -> Result<Delivery, Error> {
-        if let Some(round) = self.part.as_ref().map(|part| Arc::clone(&part.round)) {
-            return self.request(&round).await;
+        if let Some(rounds) = self.parts.as_ref().map(|parts| parts.rounds.clone()) {
+            return self.request(&rounds).await;
         }
         let round = self.source.describe(&self.round).await?;
         match self.request_pairs(&round).await {
@@ -135,35 +145,37 @@ impl<'a> GetMany<'a> {
                 "the round belongs to a hashed list; look keys up in its series, as `silhouettectl series get` does";
             return Err(Error::precondition(Reason::RoundHashed, problem.to_owned()));
         }
-        self.request(round).await
+        self.request(slice::from_ref(round)).await
     }
 
-    async fn request(&mut self, round: &Arc<CachedRound>) -> Result<Delivery, Error> {
-        let table = match (round.shape.table(), self.mode) {
+    async fn request(&mut self, rounds: &[Arc<CachedRound>]) -> Result<Delivery, Error> {
+        let first = &rounds[0];
+        let table = match (first.shape.table(), self.mode) {
             (None, Mode::Pir) => {
                 let problem = "the round is plain, so it answers no private queries and can only be downloaded";
                 return Err(Error::precondition(Reason::RoundPlain, problem.to_owned()));
             }
             (Some(table), Mode::Pir) => table,
-            (Some(table), Mode::Auto) if round.encoding.get().is_none() => table,
-            _ => return self.download(round, DOWNLOADING).await,
+            (Some(table), Mode::Auto) if rounds.iter().any(|round| round.encoding.get().is_none()) => table,
+            _ => return self.download(rounds, DOWNLOADING).await,
         };
         let electorate = match self.source.agreement {
             Agreement::AnyNode => None,
             Agreement::Majority => Some(Electorate::of(&self.source.network, self.source.route).await?),
         };
         let (copies, keys) = (copies(electorate.as_ref()), self.keys.len() as u64);
-        let fits = self.source.cache.could_hold(self.part.as_ref().map_or(round, |part| &part.list));
-        let (lookups, mode) = (self.exactly.map_or_else(|| table.padded_lookups(keys), u64::from), self.mode);
-        let earlier = round.queries.fetch_add(copies * lookups, Ordering::Relaxed);
-        match plan(&round.shape, earlier, copies * lookups, if fits { mode } else { Mode::Pir }) {
+        let fits = self.source.cache.could_hold(self.parts.as_ref().map_or(first, |parts| &parts.list));
+        let lookups = self.exactly.map_or_else(|| table.padded_lookups(keys), u64::from);
+        let earlier = first.queries.fetch_add(copies * lookups, Ordering::Relaxed);
+        let mode = if fits { self.mode } else { Mode::Pir };
+        match plan(&first.latest_shape(), rounds.len(), earlier, copies * lookups, mode) {
             Retrieval::Queries => {}
-            Retrieval::QueriesWhileDownloading => self.source.download_if_room(round),
+            Retrieval::QueriesWhileDownloading => self.source.download_if_room(rounds),
             Retrieval::Download => {
                 // The readers of a list may be the public, whose downloads a server limits. The workers of a round all read
                 // at once, and their queries would add far more to its load.
-                let call = Call { is_optional: self.part.is_some(), ..DOWNLOADING };
-                match self.download(round, call).await {
+                let call = Call { is_optional: self.parts.is_some(), ..DOWNLOADING };
+                match self.download(rounds, call).await {
                     Err(Error::Refused(refusal)) if call.is_optional || refusal.is(Reason::DownloadsForbidden) => {
                         tracing::debug!(%refusal, "the download was refused, so the lookup queries");
                     }
@@ -171,36 +183,52 @@ impl<'a> GetMany<'a> {
                 }
             }
         }
-        self.query(round, table, electorate.as_ref(), lookups).await
+        self.query(rounds, electorate.as_ref(), lookups).await
     }
 
     async fn query(
         &mut self,
-        round: &Arc<CachedRound>,
-        table: &Description,
+        rounds: &[Arc<CachedRound>],
         electorate: Option<&Electorate>,
         lookups: u64,
     ) -> Result<Delivery, Error> {
-        let (shape, copies) = (round.shape, copies(electorate));
-        let (query_bytes, answer_bytes) = (copies * shape.query_bytes(), copies * shape.answer_bytes());
-        let hint_bytes = if round.reader.get().is_some() { 0 } else { shape.hint_bytes() };
+        let tables: Option<_> = rounds.iter().map(|round| round.shape.table().copied()).collect();
+        let target = tables.and_then(QueryTarget::new);
+        let target = target.ok_or_else(|| Error::inconsistent("the list", "its parts cannot answer one query"))?;
+        let (round, copies) = (&*rounds[0], copies(electorate));
+        let query_bytes = copies * round.shape.query_bytes();
+        let answer_bytes = copies * rounds.len() as u64 * round.shape.answer_bytes();
+        let hint_bytes =
+            round.shape.hint_bytes() * rounds.iter().filter(|each| each.reader.get().is_none()).count() as u64;
         let total = hint_bytes + lookups * (query_bytes + answer_bytes);
-        let observe = &mut self.observe;
-        let mut report = move |done| observe(Progress { done, total });
-        report(0);
-        let reader = self.source.reader(round, table, &mut report).await?;
+        let progress = &JointProgress::begin(rounds.len(), total, &mut self.observe);
+        let (source, mut hints) = (&self.source, Vec::new());
+        for (index, (round, table)) in rounds.iter().zip(target.rounds()).enumerate() {
+            hints.push(async move { source.reader(round, table, &mut |done| progress.set(index, done)).await });
+        }
+        let readers = try_join_all(hints).await?;
 
         let keys = pad_keys(self.keys.clone(), lookups).map_err(|_| Error::Randomness)?;
-        let Source { network, route, .. } = &self.source;
-        let share = &self.part.as_ref().map_or_else(|| Share::among(1, network), |part| Arc::clone(&part.share));
-        let querier = Querier { network, route: *route, electorate, round, table, reader, share };
-        let answers = querier.ask_all(keys, |done| report(hint_bytes + done * (query_bytes + answer_bytes))).await?;
+        let Source { network, route, .. } = source;
+        let querier = Querier {
+            network,
+            route: *route,
+            electorate,
+            round,
+            target: &target,
+            encryptor: readers[0].encryptor(),
+            decryptors: readers.iter().map(|reader| reader.decryptor().clone()).collect(),
+            share: &self.parts.as_ref().map_or_else(|| Share::among(1, network), |parts| Arc::clone(&parts.share)),
+            repeated_bytes: AtomicU64::new(0),
+        };
+        let report = |done| progress.report(hint_bytes + done * (query_bytes + answer_bytes));
+        let answers = querier.ask_all(keys, report).await?;
         let traffic = Traffic {
             queries: lookups,
-            bytes_sent: lookups * query_bytes,
+            bytes_sent: lookups * query_bytes + querier.repeated_bytes.into_inner(),
             bytes_received: hint_bytes + lookups * answer_bytes,
         };
-        Ok(Delivery { round: Arc::clone(round), answers: Some(answers), traffic })
+        Ok(Delivery { rounds: rounds.to_vec(), answers: Some(answers), traffic })
     }
 
     /// Downloads the round, whatever the [mode](Self::mode), and lends `read` the value of each key. The values of a plain
@@ -208,39 +236,53 @@ impl<'a> GetMany<'a> {
     pub async fn read_downloaded<T>(mut self, read: impl FnOnce(&[Option<&[u8]>]) -> T) -> Result<T, Error> {
         self.mode = Mode::Download;
         let delivery = with_request_id(self.receive()).await?;
-        if let Some(Download::Plain(pairs)) = delivery.round.encoding.get() {
+        if let Some(Download::Plain(pairs)) = delivery.rounds[0].encoding.get() {
             return Ok(read(&self.keys.iter().map(|key| pairs.vartime_get(key)).collect::<Vec<_>>()));
         }
-        let answers = self.open(Some(delivery)).await?;
+        let answers = self.open_round(Some(delivery)).await?;
         Ok(read(&answers.values().iter().map(Option::as_deref).collect::<Vec<_>>()))
     }
 
-    /// Brings a round's encoding into the cache.
-    async fn download(&mut self, round: &Arc<CachedRound>, call: Call) -> Result<Delivery, Error> {
-        let total = if round.encoding.get().is_some() { 0 } else { round.shape.encoding_bytes() };
-        let observe = &mut self.observe;
-        let mut report = move |done| observe(Progress { done, total });
-        report(0);
-        self.source.download(round, call, &mut report).await?;
+    /// Brings the encodings of these rounds into the cache.
+    async fn download(&mut self, rounds: &[Arc<CachedRound>], call: Call) -> Result<Delivery, Error> {
+        let missing = rounds.iter().filter(|round| round.encoding.get().is_none());
+        let total = missing.map(|round| round.shape.encoding_bytes()).fold(0, u64::saturating_add);
+        let progress = &JointProgress::begin(rounds.len(), total, &mut self.observe);
+        let (source, mut downloads) = (&self.source, Vec::new());
+        for (index, round) in rounds.iter().enumerate() {
+            downloads.push(async move { source.download(round, call, &mut |done| progress.set(index, done)).await });
+        }
+        try_join_all(downloads).await?;
         let traffic = Traffic { queries: 0, bytes_sent: 0, bytes_received: total };
-        Ok(Delivery { round: Arc::clone(round), answers: None, traffic })
+        Ok(Delivery { rounds: rounds.to_vec(), answers: None, traffic })
     }
 
-    /// Finds the values. This comes after the last request, so neither their content nor the time that decryption takes can
-    /// influence one. Answers to dummies are decrypted as well, so that the time until the next call does not depend on the
-    /// number of keys either.
-    pub(super) async fn open(self, delivery: Option<Delivery>) -> Result<Answers, Error> {
-        let Some(Delivery { round, answers, traffic }) = delivery else { return Ok(Answers::NONE) };
-        let (keys, value_type) = (self.keys, round.shape.value_type());
+    /// Finds the values of a single round.
+    async fn open_round(self, delivery: Option<Delivery>) -> Result<Answers, Error> {
+        let (mut values, cost) = self.open(delivery).await?;
+        Ok(Answers { values: values.pop().unwrap_or_default(), ..cost })
+    }
+
+    /// Finds the values of each round, and returns them beside answers that have only the cost. This comes after the last
+    /// request, so neither their content nor the time that decryption takes can influence one. Answers to dummies are decrypted
+    /// as well, so that the time until the next call does not depend on the number of keys either.
+    pub(super) async fn open(self, delivery: Option<Delivery>) -> Result<(Vec<Values>, Answers), Error> {
+        let Some(Delivery { rounds, answers, traffic }) = delivery else { return Ok((Vec::new(), Answers::NONE)) };
+        let (keys, value_type) = (self.keys, rounds[0].shape.value_type());
+        let cost = |method| Answers { values: Vec::new(), value_type, method, traffic };
         let Some(answers) = answers else {
-            let values = compute(move || Some(round.encoding.get()?.get_all(&keys))).await?;
+            let decode = move |round: Arc<CachedRound>| Some(round.encoding.get()?.get_all(&keys));
+            let values: Option<_> = compute(move || rounds.into_iter().map(decode).collect()).await?;
             let values = values.ok_or_else(|| Error::inconsistent("the encoding", "it is missing from the cache"))?;
-            return Ok(Answers { values, value_type, method: Method::Download, traffic });
+            return Ok((values, cost(Method::Download)));
         };
         let in_flight = self.source.network.settings().queries_in_flight;
-        let mut values = stream::iter(answers).map(UnopenedAnswers::open).buffered(in_flight).try_concat().await?;
-        values.truncate(keys.len());
-        Ok(Answers { values, value_type, method: Method::Queries, traffic })
+        let opened = stream::iter(answers).map(UnopenedAnswers::open).buffered(in_flight).try_concat().await?;
+        let mut values = vec![Values::new(); rounds.len()];
+        for of_key in opened.into_iter().take(keys.len()) {
+            values.iter_mut().zip(of_key).for_each(|(of_round, value)| of_round.push(value));
+        }
+        Ok((values, cost(Method::Queries)))
     }
 }
 

@@ -5,11 +5,17 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 
-use super::{Answers, CachedRound, GetMany, Mode, Source, lookups::Part, queries::Share};
+use super::{
+    Answers, CachedRound, GetMany, Mode, Source,
+    lookups::{Parts, Values},
+    queries::Share,
+};
 use crate::{Error, Progress};
 
 /// Looks up each part's keys, and decrypts nothing before the answers of all have arrived. Returns the values of each part, and
 /// answers without values that state the cost of all parts together.
+///
+/// `keys` has the keys of each part, or only one set of keys if all parts answer the same queries.
 pub(crate) async fn get_from_parts(
     source: &Source,
     list: &Arc<CachedRound>,
@@ -17,7 +23,7 @@ pub(crate) async fn get_from_parts(
     exactly: Option<u32>,
     mode: Mode,
     observe: impl FnMut(Progress) + Send,
-) -> Result<(Vec<Vec<Option<Vec<u8>>>>, Answers), Error> {
+) -> Result<(Vec<Values>, Answers), Error> {
     let progress = &Mutex::new((vec![None::<Progress>; keys.len()], observe));
     let report = |part: usize, own: Progress| {
         let (all, observe) = &mut *progress.lock();
@@ -32,20 +38,22 @@ pub(crate) async fn get_from_parts(
     };
     let share = Share::among(keys.len(), &source.network);
     let mut requests = Vec::new();
-    for (index, (round, keys)) in list.parts().zip(keys).enumerate() {
-        let part = Part { round: Arc::clone(round), list: Arc::clone(list), share: Arc::clone(&share) };
-        let lookups = GetMany::in_part(source.clone(), part, keys, exactly).mode(mode);
+    let all: Vec<_> = list.parts().cloned().collect();
+    let targets = all.chunks(if keys.len() == 1 { all.len() } else { 1 });
+    for (index, (rounds, keys)) in targets.zip(keys).enumerate() {
+        let parts = Parts { rounds: rounds.to_vec(), list: Arc::clone(list), share: Arc::clone(&share) };
+        let lookups = GetMany::in_parts(source.clone(), parts, keys, exactly).mode(mode);
         let mut lookups = lookups.on_progress(move |own| report(index, own));
         requests.push(async move { lookups.receive_if_needed().await.map(|delivery| (lookups, delivery)) });
     }
     let (mut values, mut cost) = (Vec::new(), Answers::NONE);
     for (lookups, delivery) in try_join_all(requests).await? {
-        let answers = lookups.open(delivery).await?;
+        let (of_parts, answers) = lookups.open(delivery).await?;
         (cost.method, cost.value_type) = (answers.method, answers.value_type);
         cost.traffic.queries += answers.traffic.queries;
         cost.traffic.bytes_sent += answers.traffic.bytes_sent;
         cost.traffic.bytes_received += answers.traffic.bytes_received;
-        values.push(answers.values);
+        values.extend(of_parts);
     }
     Ok((values, cost))
 }

@@ -1,14 +1,17 @@
 //! Sends private queries, many in one call, and collects their encrypted answers.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
 use bytes::Bytes;
 use futures_util::{TryStreamExt as _, future::try_join_all, stream::FuturesOrdered};
-use silhouette_lookup::Description;
-use silhouette_pir::{ClientError, PendingAnswer};
+use silhouette_lookup::QueryTarget;
+use silhouette_pir::{ClientError, Decryptor, Encryptor, Plan, QuerySecret};
 use silhouette_proto::v1::QueryResponse;
 use tokio::{sync::Semaphore, time::Instant};
 use tonic::{Response, Status};
@@ -35,27 +38,33 @@ const SLOW_BYTES_PER_SECOND: f64 = 1e9;
 /// The most time that is allowed for that, since a dishonest node could describe a matrix of any size.
 const MAX_COMPUTING_SECONDS: f64 = 30.0;
 
-/// Asks the nodes about one round: any node, or a majority of the electorate.
+/// Asks the nodes about one round, or about the parts of a list that answer the same queries: any node, or a majority of the
+/// electorate.
 pub(super) struct Querier<'a> {
     pub(super) network: &'a Arc<Network>,
     pub(super) route: Route,
     pub(super) electorate: Option<&'a Electorate>,
-    pub(super) round: &'a Arc<CachedRound>,
-    pub(super) table: &'a Description,
-    pub(super) reader: &'a silhouette_pir::Client,
+    /// The first round of the target.
+    pub(super) round: &'a CachedRound,
+    pub(super) target: &'a QueryTarget,
+    pub(super) encryptor: &'a Encryptor,
+    /// One for each round of the target.
+    pub(super) decryptors: Arc<[Decryptor]>,
     pub(super) share: &'a Share,
+    /// The bytes of the queries that an older server needed again for further parts.
+    pub(super) repeated_bytes: AtomicU64,
 }
 
-/// What the parts of a list share in one lookup.
+/// What the parts of a list share in one lookup, if each has its own queries.
 pub(super) struct Share {
-    parts: usize,
+    targets: usize,
     /// Limits the calls with queries that are in flight.
     in_flight: Semaphore,
 }
 
 impl Share {
-    pub(super) fn among(parts: usize, network: &Network) -> Arc<Self> {
-        Arc::new(Self { parts, in_flight: Semaphore::new(network.settings().queries_in_flight) })
+    pub(super) fn among(targets: usize, network: &Network) -> Arc<Self> {
+        Arc::new(Self { targets, in_flight: Semaphore::new(network.settings().queries_in_flight) })
     }
 }
 
@@ -64,13 +73,21 @@ pub(super) fn copies(electorate: Option<&Electorate>) -> u64 {
     electorate.map_or(1, |electorate| electorate.majority() as u64)
 }
 
-/// The encrypted answers to the queries of one call, and the secrets to decrypt them.
-pub(super) struct UnopenedAnswers(Vec<(PendingAnswer, Bytes)>);
+/// The encrypted answers to the queries of one call, and what decrypts them.
+pub(super) struct UnopenedAnswers {
+    /// The secret of each query, and the answer of each round.
+    queries: Vec<(QuerySecret, Vec<Bytes>)>,
+    decryptors: Arc<[Decryptor]>,
+}
 
 impl UnopenedAnswers {
-    pub(super) async fn open(self) -> Result<Vec<Option<Vec<u8>>>, Error> {
-        let open = |(pending, answer): (PendingAnswer, Bytes)| pending.open(&answer);
-        let values: Result<_, _> = compute(move || self.0.into_iter().map(open).collect()).await?;
+    /// Returns for each query the value in each round.
+    pub(super) async fn open(self) -> Result<Vec<Vec<Option<Vec<u8>>>>, Error> {
+        let Self { queries, decryptors } = self;
+        let open = move |(secret, answers): (QuerySecret, Vec<Bytes>)| {
+            secret.open_each(&decryptors.iter().zip(answers.iter().map(Bytes::as_ref)).collect::<Vec<_>>())
+        };
+        let values: Result<_, _> = compute(move || queries.into_iter().map(open).collect()).await?;
         values.map_err(|error| Error::inconsistent(ANSWER.object, error.to_string()))
     }
 }
@@ -83,9 +100,9 @@ impl Querier<'_> {
         mut report: impl FnMut(u64),
     ) -> Result<Vec<UnopenedAnswers>, Error> {
         let (pace, most_calls) = (&self.network.pace, self.network.settings().queries_in_flight);
-        let bytes_per_key = copies(self.electorate) * self.share.parts as u64 * self.bytes_per_query();
+        let bytes_per_key = copies(self.electorate) * self.share.targets as u64 * self.bytes_per_query();
         let first = (pace.window_bytes(Instant::now()) / bytes_per_key) as usize;
-        let mut window = Window::new(first, self.table.queries_per_call(), most_calls);
+        let mut window = Window::new(first, self.target.queries_per_call(), most_calls);
         let (mut keys, mut calls) = (keys.into_iter(), FuturesOrdered::new());
         let (mut answers, mut answered, mut full_calls) = (Vec::new(), 0, 0);
         loop {
@@ -105,14 +122,18 @@ impl Querier<'_> {
                 window = next;
                 pace.note_window(window.queries() as u64 * bytes_per_key, Instant::now());
             }
-            answered += of_call.0.len() as u64;
+            answered += of_call.queries.len() as u64;
             answers.push(of_call);
             report(answered);
         }
     }
 
+    fn plan(&self) -> &Plan {
+        &self.target.rounds()[0].plan
+    }
+
     fn bytes_per_query(&self) -> u64 {
-        self.table.plan.query_bytes() + self.table.plan.answer_bytes()
+        self.plan().query_bytes() + self.decryptors.len() as u64 * self.plan().answer_bytes()
     }
 
     /// Queries at least one key, each with a new secret. No secret outlasts the call: copies of a process that are restored from
@@ -125,18 +146,19 @@ impl Querier<'_> {
     /// Also returns how long the call took, apart from the time that is allowed for its computation.
     async fn ask(&self, keys: Vec<Vec<u8>>, later_server: usize) -> Result<(UnopenedAnswers, Duration), Error> {
         let _permit = self.share.in_flight.acquire().await;
-        let reader = self.reader.clone();
+        let encryptor = self.encryptor.clone();
         let make = move |key: Vec<u8>| {
-            let (query, pending) = reader.query(&key)?;
-            Ok((Bytes::from(query), pending))
+            let (query, secret) = encryptor.query(&key)?;
+            Ok((Bytes::from(query), secret))
         };
         let made: Result<(Vec<_>, Vec<_>), ClientError> = compute(move || keys.into_iter().map(make).collect()).await?;
         // A retry sends the same bytes, so a secret is never used for two different queries.
-        let (queries, pending) = made.map_err(|_| Error::Randomness)?;
+        let (queries, secrets) = made.map_err(|_| Error::Randomness)?;
 
         let send = |connection| self.send(connection, &queries);
-        let read = |response| self.table.read_answers(response, queries.len()).map_err(inconsistent);
-        let seconds = queries.len() as f64 * self.table.plan.matrix_bytes() as f64 / SLOW_BYTES_PER_SECOND;
+        let read = |response| self.target.read_answers(response, queries.len()).map_err(inconsistent);
+        let passes = queries.len() * self.decryptors.len();
+        let seconds = passes as f64 * self.plan().matrix_bytes() as f64 / SLOW_BYTES_PER_SECOND;
         let computing_time = Duration::from_secs_f64(seconds.min(MAX_COMPUTING_SECONDS));
         let bytes = queries.len() as u64 * self.bytes_per_query();
         let call = Call { computing_time, bytes, ..QUERYING }.on(self.route).at_later_server(later_server);
@@ -145,25 +167,27 @@ impl Querier<'_> {
             None => read(self.network.look_up(call, send).await?)?,
             Some(electorate) => electorate.decide(self.network, Question { call, ..ANSWER }, send, read).await?,
         };
-        Ok((
-            UnopenedAnswers(pending.into_iter().zip(answers).collect()),
-            begun.elapsed().saturating_sub(computing_time),
-        ))
+        let (queries, decryptors) = (secrets.into_iter().zip(answers).collect(), Arc::clone(&self.decryptors));
+        Ok((UnopenedAnswers { queries, decryptors }, begun.elapsed().saturating_sub(computing_time)))
     }
 
     /// Sends queries to one node.
     async fn send(&self, connection: Connection, queries: &[Bytes]) -> Result<Response<QueryResponse>, Status> {
-        let call = async |queries: &[Bytes]| {
-            let request = self.table.query_request(queries);
-            retrieval(connection.clone()).query(request).await
-        };
-        let mut response = call(queries).await?;
+        let call = async |request| retrieval(connection.clone()).query(request).await;
+        let mut response = call(self.target.request(queries)).await?;
+        // One at a time, since the lookup counts this as one call. A burst would fill the server's queue, and be refused.
+        let mut remaining = Vec::new();
+        for request in self.target.remaining_requests(queries, response.get_ref()) {
+            self.repeated_bytes.fetch_add(queries.len() as u64 * self.plan().query_bytes(), Ordering::Relaxed);
+            remaining.push(call(request).await?.into_inner());
+        }
+        QueryTarget::merge(response.get_mut(), remaining);
         // A node of version 0.2 answers only the first.
         if queries.len() > 1 && response.get_ref().further_answers.is_empty() {
             self.round.has_older_node.store(true, Ordering::Relaxed);
             let mut calls = Vec::new();
             for query in queries[1..].chunks(1) {
-                calls.push(call(query));
+                calls.push(call(self.target.request(query)));
             }
             let further = try_join_all(calls).await?.into_iter().map(|each| each.into_inner().answer);
             response.get_mut().further_answers = further.collect();

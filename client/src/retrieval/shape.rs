@@ -151,9 +151,9 @@ impl Shape {
         *self == Self { downloads: self.downloads, ..*other }
     }
 
-    /// The same, with what a server has last said about downloads.
-    pub(crate) fn with_downloads_of(self, latest: &v1::Shape) -> Self {
-        Self { downloads: downloads_from_wire(latest.downloads), ..self }
+    /// The same, for a caller who may or may not download it.
+    pub(super) const fn with_downloads(self, are_allowed: bool) -> Self {
+        Self { downloads: if are_allowed { Downloads::Allowed } else { Downloads::Forbidden }, ..self }
     }
 
     /// What queries need; `None` if the round is plain.

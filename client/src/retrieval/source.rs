@@ -78,12 +78,18 @@ impl Source {
         Ok(())
     }
 
-    /// Starts a download that no caller waits for, if nothing has to be evicted for it. Should it fail, the next one begins only
-    /// after as many queries again.
-    pub(super) fn download_if_room(&self, round: &CachedRound) {
-        if !round.encoding.is_taken() && self.cache.has_room_for(round.shape.encoding_bytes()) {
-            round.queries.store(0, Ordering::Relaxed);
-            self.start_download(round, Call { in_background: true, is_optional: true, ..DOWNLOADING });
+    /// Starts downloads that no caller waits for, if nothing has to be evicted for them. Should one fail, the next one begins
+    /// only after as many queries again.
+    pub(super) fn download_if_room(&self, rounds: &[Arc<CachedRound>]) {
+        let missing = || rounds.iter().filter(|round| !round.encoding.is_taken());
+        let bytes = missing().map(|round| round.shape.encoding_bytes()).fold(0, u64::saturating_add);
+        if bytes > 0 && self.cache.has_room_for(bytes) {
+            for round in rounds {
+                round.queries.store(0, Ordering::Relaxed);
+            }
+            for round in missing() {
+                self.start_download(round, Call { in_background: true, is_optional: true, ..DOWNLOADING });
+            }
         }
     }
 

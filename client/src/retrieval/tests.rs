@@ -62,7 +62,7 @@ fn open_round() -> (HeldRound, u32) {
     let mut round = HeldRound::with_pairs(1, 50_000);
     round.shape.downloads = v1::Downloads::Allowed.into();
     let shape = Shape::from_wire(&round.shape).expect("a description");
-    let queries = (1..100_000).find(|&queries| plan(&shape, 0, queries.into(), Mode::Auto) == Retrieval::Download);
+    let queries = (1..100_000).find(|&queries| plan(&shape, 1, 0, queries.into(), Mode::Auto) == Retrieval::Download);
     (round, queries.expect("a download is cheaper"))
 }
 
@@ -292,18 +292,18 @@ fn shape(pairs: u64, downloads: v1::Downloads) -> Shape {
 #[test]
 fn the_cheaper_method_is_chosen_unless_one_is_requested_or_forbidden() {
     let (small, large) = (shape(100, v1::Downloads::Allowed), shape(1 << 18, v1::Downloads::Allowed));
-    assert_eq!(plan(&small, 0, 6, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 0, 6, Mode::Auto), Retrieval::Queries);
-    assert_eq!(plan(&large, 0, 100_000, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 100_000, 6, Mode::Pir), Retrieval::Queries);
-    assert_eq!(plan(&small, 0, 6, Mode::Pir), Retrieval::Queries);
-    assert_eq!(plan(&large, 0, 6, Mode::Download), Retrieval::Download);
+    assert_eq!(plan(&small, 1, 0, 6, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 1, 0, 6, Mode::Auto), Retrieval::Queries);
+    assert_eq!(plan(&large, 1, 0, 100_000, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, 1, 100_000, 6, Mode::Pir), Retrieval::Queries);
+    assert_eq!(plan(&small, 1, 0, 6, Mode::Pir), Retrieval::Queries);
+    assert_eq!(plan(&large, 1, 0, 6, Mode::Download), Retrieval::Download);
     let closed = shape(100, v1::Downloads::Forbidden);
-    assert_eq!(plan(&closed, 100_000, 6, Mode::Auto), Retrieval::Queries);
+    assert_eq!(plan(&closed, 1, 100_000, 6, Mode::Auto), Retrieval::Queries);
 }
 
 #[test]
 fn a_small_call_never_waits_for_a_download_that_only_earlier_calls_justify() {
     let large = shape(1 << 18, v1::Downloads::Allowed);
-    assert_eq!(plan(&large, 100_000, 6, Mode::Auto), Retrieval::QueriesWhileDownloading);
+    assert_eq!(plan(&large, 1, 100_000, 6, Mode::Auto), Retrieval::QueriesWhileDownloading);
 }

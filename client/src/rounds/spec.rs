@@ -373,6 +373,7 @@ impl RoundSpec {
             small_hint: self.small_hint,
             plain: self.plain,
             hashed: self.hashed,
+            seed_of_uid: String::new(),
         }
     }
 

@@ -27,7 +27,8 @@ pub struct HashedList {
     pub parts: usize,
     /// The length of each key's fingerprint, in bytes.
     pub fingerprint_bytes: usize,
-    /// A key that is not listed is reported as listed at most once in this many lookups; for domains, in this many labels.
+    /// A key that is not listed is reported as listed at most once in this many lookups; for domains and URLs, in this many
+    /// labels, segments and parameters.
     /// It is [`u64::MAX`] if false hits are rarer still.
     pub false_hits_one_in: u64,
 }

@@ -18,7 +18,10 @@ use super::{
     safeguards::{PROTECTED_ENTRIES, Shrinkage, check_min_keys},
 };
 use crate::{
-    Error, Phase, Progress, Reason, Round, RoundSpec, ValueType, client::Listing, publish::Chunks,
+    Error, Phase, Progress, Reason, Round, RoundSpec, ValueType,
+    client::{Listing, PartOptions},
+    lists::ListCost,
+    publish::Chunks,
     request::with_request_id,
 };
 
@@ -32,6 +35,8 @@ pub struct PublishedList {
     pub pairs: u64,
     /// The ids of the older rounds that were deleted.
     pub deleted: Vec<String>,
+    /// What a hashed list costs its readers and nodes.
+    pub cost: Option<ListCost>,
 }
 
 /// Replaces the list of a series; made by [`Series::publish`], started by `.await`.
@@ -108,7 +113,7 @@ impl Series {
         if let Some(round) = rounds.last().filter(is_abandoned) {
             return Ok(round.clone());
         }
-        self.start_after(rounds, spec, 0).await.map_err(|error| name_spare_list(error, rounds))
+        self.start_after(rounds, spec, PartOptions::default()).await.map_err(|error| name_spare_list(error, rounds))
     }
 
     /// Prunes the series once a new list is Ready. If a later list became Ready first, readers never got the new one: then that
@@ -270,7 +275,7 @@ impl<'a> PublishList<'a> {
         let round = series.client.wait(round.uid).await?;
         let deleted = series.finish(&round).await?;
         series.client.cache.note_list(&series.name, &series.public_keys, &round.id);
-        Ok(PublishedList { round, pairs, deleted })
+        Ok(PublishedList { round, pairs, deleted, cost: None })
     }
 }
 

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use silhouette_lists::{DEFAULT_FINGERPRINT_BYTES, List, PublicKey, SigningKey};
+use silhouette_lists::{DEFAULT_FINGERPRINT_BYTES, List, ListCost, PublicKey, SigningKey};
 use steps::Upload;
 
 use super::{Baseline, Pruning, PublishedList, Series, hashed::one_in};
@@ -68,6 +68,8 @@ pub struct HashedDryRun {
     pub parts: usize,
     /// As [`HashedList::false_hits_one_in`](crate::HashedList::false_hits_one_in).
     pub false_hits_one_in: u64,
+    /// What the list would cost its readers and nodes.
+    pub cost: ListCost,
 }
 
 impl Series {
@@ -75,6 +77,7 @@ impl Series {
     /// its keys however they are spelt, and notice a damaged answer. A series is hashed from its first list, or never.
     ///
     /// A list that exceeds 1,400 MiB or the cluster's `max_bytes_per_round` is published as up to 16 rounds, its parts.
+    /// Their number is the one that makes a first lookup cheapest.
     ///
     /// ```no_run
     /// use silhouette_client::lists::{KeyKind, ListBuilder, SigningKey};
@@ -155,7 +158,8 @@ impl<'a> PublishHashed<'a> {
     }
 
     /// Refuses a list with fewer entries. This replaces the default rules, which refuse an empty list, three entries or fewer
-    /// after a hundred, and less than half the entries of a list in service with more than 1,024.
+    /// after a hundred, and less than half the entries of a list in service with more than 1,024. Those also refuse
+    /// one of [several sources](silhouette_lists::ListBuilder::begin_source) that is empty, or has halved from a hundred or more.
     pub fn min_keys(mut self, entries: u64) -> Self {
         self.publisher.min_keys = Some(entries);
         self
@@ -190,7 +194,13 @@ impl<'a> PublishHashed<'a> {
     pub async fn dry_run(self) -> Result<HashedDryRun, Error> {
         let Upload { earlier, plan, spec, successor, .. } = self.publisher.prepare(self.list).await?;
         let pruning = self.publisher.series.foresee_pruning(earlier, &spec, successor);
-        Ok(HashedDryRun { spec, pruning, parts: plan.parts().len(), false_hits_one_in: one_in(plan.false_hit_rate()) })
+        Ok(HashedDryRun {
+            spec,
+            pruning,
+            parts: plan.parts().len(),
+            false_hits_one_in: one_in(plan.false_hit_rate()),
+            cost: plan.cost(),
+        })
     }
 }
 

@@ -42,7 +42,7 @@ impl Edition {
     fn new(FoundList { list: CachedList { chosen, round }, possibly_old }: &FoundList) -> Self {
         Self {
             round_id: chosen.round_id.clone(),
-            shape: round.shape.with_downloads_of(&chosen.shape),
+            shape: round.latest_shape(),
             possibly_old: *possibly_old,
             hashed: chosen.manifest.as_ref().map(HashedList::of),
             verified: chosen.verified,
@@ -203,12 +203,16 @@ impl<'a> GetNewest<'a> {
         let Some(manifest) = list.chosen.manifest.clone() else { return self.read_pairs(source, list).await };
         check_room_for_keys(self.keys.len(), self.exactly)?;
         let (keys, lookups) = (self.keys.clone(), self.exactly.map_or(0, u64::from));
+        let shares_queries = manifest.shares_queries();
         let prepare = move || {
             Search::new(&manifest, keys.iter().map(|key| manifest.key_kind().normal_form(key)).collect(), lookups)
         };
         let search = compute(prepare).await?.map_err(|_| Error::Randomness)?;
-        let (buckets, cost) =
-            get_from_parts(source, &list.round, search.bucket_keys(), None, self.mode, &mut self.observe).await?;
+        let mut keys = search.bucket_keys();
+        if shares_queries {
+            keys.truncate(1);
+        }
+        let (buckets, cost) = get_from_parts(source, &list.round, keys, None, self.mode, &mut self.observe).await?;
         let verdicts = compute(move || search.verdicts(&buckets.iter().map(Vec::as_slice).collect::<Vec<_>>())).await?;
         Ok((verdicts.map_err(Error::of_list)?, cost))
     }

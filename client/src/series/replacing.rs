@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     Error, Limits, Phase, Progress, Publish, Reason, Round, RoundSpec, ValueLength,
+    client::PartOptions,
     publish::{Chunks, Destination},
     request::random_fraction,
 };
@@ -106,17 +107,17 @@ impl Series {
         Err(Error::precondition(Reason::SeriesMixed, problem))
     }
 
-    /// Starts the round after these, if the nodes also have the memory for some further parts like it.
+    /// Starts the round after these.
     pub(super) async fn start_after(
         &self,
         rounds: &[Round],
         spec: &RoundSpec,
-        further_parts: u32,
+        options: PartOptions,
     ) -> Result<Round, Error> {
         let last = rounds.last().map_or(0, |round| list_number(&round.id));
         for next in numbers_after(last) {
             let id = format!("{}/{next}", self.name);
-            match self.client.start_part(id.clone(), spec, further_parts).await {
+            match self.client.start_part(id.clone(), spec, options).await {
                 // The publisher may sign the id, so a node must not choose it.
                 Ok(round) if round.id != id => {
                     return Err(Error::inconsistent("the round", format!("it is called {:?}, not {id}", round.id)));

@@ -1,5 +1,6 @@
 //! Keeps an unattended job from replacing a good list, hashed or not, with an older one or with a failed download.
 
+use silhouette_lists::SourceSize;
 use silhouette_pir::okvs::MIN_CAPACITY;
 
 use super::{Series, replacing::in_service};
@@ -83,6 +84,20 @@ impl<'a> Shrinkage<'a> {
 
     fn sizes(&self) -> String {
         format!("has {}, but {} has about {}", count(self.entries), self.previous_id, self.previous)
+    }
+}
+
+/// Says so if one of several sources is empty, or has halved. Short ones may well halve.
+pub(super) fn source_problem(&SourceSize { name, entries, previous, .. }: &SourceSize<'_>) -> Option<String> {
+    match previous {
+        _ if entries == 0 => {
+            Some(format!("{name} has no entries, so its download may have failed; if it stays empty, leave it out"))
+        }
+        Some(previous) if previous >= PROTECTED_ENTRIES && entries < previous.div_ceil(2) => Some(format!(
+            "{name} has {}, but had about {previous} in the list in service, so its download may have been cut off",
+            count(entries)
+        )),
+        _ => None,
     }
 }
 

@@ -28,12 +28,18 @@ pub enum FileError {
     /// The only line is a server's error message.
     #[error("this is an error message, not a list: {0}; check that the download succeeded")]
     ErrorMessage(String),
-    /// The content is JSON, but not an array of strings.
+    /// The content is JSON, but not an array of strings, and no field seems to have the keys.
     #[error(
         "this JSON has objects or other items that are not strings; check that the download succeeded, and extract \
-         the keys, for example with `jq -r '.[].url'`"
+         the keys, for example with `jq -r '[.. | .url? // empty] | flatten[]'`"
     )]
     JsonObjects,
+    /// The content is JSON with objects, whose field of this name seems to have the keys.
+    #[error(
+        "this JSON has objects, which cannot be read directly; if the field \"{0}\" has the keys, extract them with \
+         `jq -r '[.. | .[\"{0}\"]? // empty] | flatten[]' FILE >keys.txt`"
+    )]
+    JsonField(String),
     /// The content begins as a JSON array, but is not one.
     #[error("line {line}: the JSON array is invalid or incomplete; check that the download succeeded")]
     BrokenJson {
@@ -44,24 +50,18 @@ pub enum FileError {
     #[error("a JSON array has no columns; omit --column")]
     JsonColumn,
     /// The file has ranges of addresses.
-    #[error(
-        "ranges of addresses (CIDR) are not supported, and the file has {count}, such as {example}; list each \
-         address, or remove the ranges"
-    )]
+    #[error("the file has {count} ranges of addresses (CIDR), such as {example}; use --keys ip")]
     Ranges {
         /// How many lines have a range.
         count: u64,
         /// The first of them.
         example: String,
     },
-    /// The file is a zone of a DNS server.
-    #[error("this is a DNS zone (RPZ), which is not supported; download the list as domains, hosts or Adblock rules")]
+    /// The file is a zone of a DNS server, but the keys are not names.
+    #[error("this is a DNS zone (RPZ); use --keys domain")]
     Zone,
-    /// The file configures Unbound.
-    #[error(
-        "this is a configuration of Unbound, which is not supported; download the list as domains, hosts or Adblock \
-         rules"
-    )]
+    /// The file configures Unbound, but the keys are not names.
+    #[error("this is a configuration of Unbound; use --keys domain")]
     Unbound,
     /// The file is a table, and no column was selected. The text describes the table.
     #[error("this is {0}")]
@@ -115,10 +115,18 @@ pub enum FileError {
         /// The first invalid line.
         example: String,
     },
+    /// The file has a form that suits another kind of key. The text names the form and the kind.
+    #[error("most lines are not valid for --keys {kind}, since this looks like {form}")]
+    OtherKind {
+        /// The declared kind of key.
+        kind: KeyKind,
+        /// The form, with the flags that read it.
+        form: &'static str,
+    },
     /// Hardly any Adblock rule blocks a whole domain.
     #[error(
         "hardly any of these Adblock rules block a whole domain ({domains} do, {others} do not); download the \
-         edition of the list that is made for DNS blockers"
+         edition of the list that is made for DNS blockers, or if the rules are for pages, use --keys url"
     )]
     FewDomainRules {
         /// How many rules block a whole domain.

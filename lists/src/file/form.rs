@@ -1,12 +1,14 @@
 //! Recognises a whole file by its beginning: documents that are not lists, and lists that need other flags.
 
 use super::{
-    FileError,
-    entries::{Source, excerpt, is_key},
-    line::{self, Line, Syntax},
+    FileError, adblock,
+    dns::Zone,
+    entries::is_key,
+    finding::{Source, excerpt},
+    line::{self, Dialect, Line, Syntax},
     table::{self, Table},
 };
-use crate::KeyKind;
+use crate::{KeyKind, ranges::is_sink};
 
 /// How many lines show the form of a file.
 const SAMPLE_LINES: usize = 1_000;
@@ -14,6 +16,8 @@ const SAMPLE_LINES: usize = 1_000;
 const ERROR_BYTES: usize = 4_096;
 /// The fewest digits that are taken for a hash without being declared as one: those of 64 bits.
 const HASH_DIGITS: usize = 16;
+const ZONE: &str = "a DNS zone (RPZ); use --keys domain";
+const UNBOUND: &str = "a configuration of Unbound; use --keys domain";
 /// What the errors of web servers and proxies say.
 const ERROR_PHRASES: [&str; 13] = [
     "bad gateway",
@@ -109,26 +113,41 @@ pub(super) fn text_warning(text: &str, table: Option<&Table<'_>>) -> Option<Stri
     Some(format!("each whole line is read as a key, but {advice}"))
 }
 
+/// For a file whose lines are mostly invalid: a refusal that names a better kind, if its form suggests one.
+pub(super) fn other_kind(text: &str, kind: KeyKind) -> Option<FileError> {
+    let has_wallets =
+        || silhouette_text::lines(text).take(SAMPLE_LINES).any(|text| line::is_caseless_wallet(line::trim(text)));
+    let wallets =
+        || (kind == KeyKind::Hex && has_wallets()).then_some("wallet addresses of several chains; use --keys text");
+    let is_suggested =
+        |form: &&str| form.contains(&format!("--keys {kind}")) || kind.has_hosts() && form.contains("--keys domain");
+    Some(match known_form(text).or_else(wallets).filter(|form| !is_suggested(form))? {
+        ZONE => FileError::Zone,
+        UNBOUND => FileError::Unbound,
+        form => FileError::OtherKind { kind, form },
+    })
+}
+
 /// Names the form that the first lines have, with its remedy. It continues "this looks like".
 fn known_form(text: &str) -> Option<&'static str> {
     let sample = || silhouette_text::lines(text).take(SAMPLE_LINES).map(line::trim);
     let lines: Vec<_> = sample().filter(|text| !text.is_empty() && !line::is_comment(text)).collect();
     let is_name = |name: &str| is_key(KeyKind::Host, name);
     let most = |holds: &dyn Fn(&str) -> bool| lines.iter().filter(|text| holds(text)).count() * 2 > lines.len();
-    let parsed = |text| Line::parse(text, false);
+    let parsed = |text| Line::parse(text, Dialect::default());
     let has_adblock_rules = || {
         lines.first().is_some_and(|first| parsed(first) == Line::Comment)
-            || lines.iter().any(|text| matches!(parsed(text), Line::Domains(Syntax::Adblock, name) if is_name(name)))
+            || lines.iter().any(|text| matches!(parsed(text), Line::Subtree(Syntax::Adblock(_), name) if is_name(name)))
     };
-    let form = |text: &str| match Line::parse(text, false) {
-        Line::Hosts { address, names } if line::is_sink(address) && names.split_whitespace().any(is_name) => {
+    let form = |text: &str| match Line::parse(text, Dialect::default()) {
+        _ if Zone::has_line(text) => Some(ZONE),
+        _ if text.starts_with("local-zone:") || text.starts_with("local-data:") => Some(UNBOUND),
+        Line::Hosts { address, names } if is_sink(address) && names.split_whitespace().any(is_name) => {
             Some("a hosts file; use --keys host, or --keys domain to cover subdomains")
         }
-        Line::Domains(Syntax::Dnsmasq, _) => Some("a configuration of dnsmasq; use --keys domain"),
-        Line::Domains(Syntax::Wildcard, name) if is_name(name) => Some("a list of wildcards; use --keys domain"),
-        Line::Range => Some("ranges of addresses (CIDR), which are not supported; list each address, with --keys host"),
-        Line::Zone => Some("a DNS zone (RPZ); download the list as domains, and use --keys domain"),
-        Line::Unbound => Some("a configuration of Unbound; download the list as domains, and use --keys domain"),
+        Line::Subtree(Syntax::Dnsmasq, _) | Line::Forwarded(_) => Some("a configuration of dnsmasq; use --keys domain"),
+        Line::Subtree(Syntax::Wildcard, name) if is_name(name) => Some("a list of wildcards; use --keys domain"),
+        Line::Range => Some("ranges of addresses (CIDR); use --keys ip"),
         _ => line::hash_and_count(text)
             .filter(|(hash, _)| hash.len() >= HASH_DIGITS && is_key(KeyKind::Hex, hash))
             .map(|_| "HASH:COUNT; use --keys hex"),
@@ -137,7 +156,7 @@ fn known_form(text: &str) -> Option<&'static str> {
         let entry = line::without_comment(text);
         text[entry.len()..].starts_with(' ') && is_name(entry)
     };
-    if line::is_adblock(sample()) && has_adblock_rules() {
+    if adblock::is_list(sample()) && has_adblock_rules() {
         Some("an Adblock list; use --keys domain")
     } else if most(&|text| form(text).is_some()) {
         lines.iter().find_map(|text| form(text))

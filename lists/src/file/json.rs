@@ -5,8 +5,50 @@ use silhouette_text::TextReader;
 
 use super::{
     FileError,
-    entries::{Entries, Source},
+    entries::{Entries, is_key},
+    finding::Source,
+    line::is_number,
 };
+use crate::KeyKind;
+
+/// How many strings of a document show which field has the keys.
+const SAMPLE_STRINGS: usize = 20_000;
+/// How many different fields are considered.
+const MAX_FIELDS: usize = 100;
+
+/// The name of the field that seems to have the keys, from the beginning of a document with objects.
+pub(super) fn key_field(mut text: &str, kind: KeyKind) -> Option<String> {
+    let (mut field, mut counts) = (None, Vec::<(String, usize)>::new());
+    for _ in 0..SAMPLE_STRINGS {
+        text = &text[text.find('"').unwrap_or(text.len())..];
+        let mut strings = Deserializer::from_str(text).into_iter::<String>();
+        let Some(Ok(string)) = strings.next() else { break };
+        text = text[strings.byte_offset()..].trim_start();
+        if text.starts_with(':') {
+            // In the order of the fields, although the first value of one may be invalid.
+            field = counts.iter().position(|(name, _)| *name == string).or_else(|| {
+                (counts.len() < MAX_FIELDS).then(|| {
+                    counts.push((string, 0));
+                    counts.len() - 1
+                })
+            });
+        } else if let Some(index) = field
+            && kind != KeyKind::Text
+            && is_key(kind, &string)
+            && !is_number(&string)
+        {
+            counts[index].1 += 1;
+        }
+    }
+    // Feeds put the key before the link to their own page about it, which is valid a little more often.
+    let most = counts.iter().map(|(_, count)| *count).max()?;
+    let is_plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
+    counts
+        .into_iter()
+        .find(|(_, count)| count * 5 >= most * 4)
+        .map(|(name, _)| name)
+        .filter(|name| is_plain(name) && most > 1)
+}
 
 /// Whether a text is a JSON array, and does not only begin with a bracket, as Adblock lists and some words do.
 pub(super) fn is_array(beginning: &str, is_whole: bool) -> bool {

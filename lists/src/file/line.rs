@@ -2,6 +2,13 @@
 
 use std::net::IpAddr;
 
+use super::{adblock, dns};
+use crate::{
+    key::hex_digits,
+    ranges::is_sink,
+    rules::{Exception, Forms},
+};
+
 /// Put before a name, these mean all names below it.
 const WILDCARDS: [&str; 3] = ["*.", "+.", "."];
 /// What hosts files say about the computer itself, besides names that begin with `ip6-`.
@@ -16,8 +23,6 @@ const LOCAL_NAMES: [&str; 9] = [
     "broadcasthost",
     "0.0.0.0",
 ];
-/// With these options of Adblock, a rule still blocks every visit to its domain.
-const WHOLE_SITE_OPTIONS: [&str; 3] = ["all", "document", "doc"];
 /// Among Adblock rules, `ads.js` is a part of a URL. None of these is a top-level domain.
 const FILE_EXTENSIONS: [&str; 13] =
     ["asp", "aspx", "cgi", "css", "gif", "htm", "html", "jpeg", "jpg", "js", "php", "png", "swf"];
@@ -31,18 +36,20 @@ pub(super) enum Line<'a> {
     Plain(&'a str),
     /// A line of a hosts file. The names are separated by blanks.
     Hosts { address: IpAddr, names: &'a str },
-    /// A rule for domains and all names below them. The names are separated by slashes.
-    Domains(Syntax, &'a str),
-    /// A rule that exempts domains. The names are separated by slashes.
-    Exception(&'a str),
-    /// An Adblock rule that does not block a whole domain.
+    /// A rule for domains and all names below them, or for a page. dnsmasq separates names with slashes.
+    Subtree(Syntax, &'a str),
+    /// A rule that exempts such domains or a page, or that cancels another rule.
+    Exception(Exception, Forms, &'a str),
+    /// dnsmasq asks a particular server for these names, which are separated by slashes.
+    Forwarded(&'a str),
+    /// A DNS server answers for this name or wildcard with another name, or with a real address.
+    Redirected(&'a str),
+    /// An Adblock rule that does not block a whole domain or page.
     OtherRule,
+    /// A rule of a DNS server that does not block a name.
+    OtherRecord,
     /// A range of addresses.
     Range,
-    /// A record of a DNS zone.
-    Zone,
-    /// A setting of Unbound.
-    Unbound,
     /// None of the above.
     Invalid,
 }
@@ -50,68 +57,69 @@ pub(super) enum Line<'a> {
 /// A way to write a rule for a domain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Syntax {
-    Adblock,
+    Adblock(Forms),
     Dnsmasq,
+    Unbound,
     Wildcard,
 }
 
+impl Syntax {
+    pub(super) const fn forms(self) -> Forms {
+        if let Self::Adblock(forms) = self { forms } else { Forms::PLAIN }
+    }
+}
+
+/// What decides the meaning of a line, besides its text.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Dialect {
+    /// In an Adblock list, whatever is not a name is a pattern for URLs.
+    pub(super) is_adblock: bool,
+    /// Whether the list keeps the paths of URLs.
+    pub(super) has_pages: bool,
+    /// Whether a spreadsheet has ended every line with separators. Otherwise a final comma may belong to a URL.
+    pub(super) has_empty_columns: bool,
+}
+
 impl<'a> Line<'a> {
-    /// Parses a line. In an Adblock list, whatever is not a name is a pattern for URLs.
-    pub(super) fn parse(text: &'a str, in_adblock_list: bool) -> Self {
+    pub(super) fn parse(text: &'a str, dialect: Dialect) -> Self {
         let text = trim(text);
         let first = text.split_whitespace().next().unwrap_or_default();
         // `##.banner` hides an element on every site, but in other files it is a comment.
-        let hides_element = is_cosmetic(first) && !first.trim_start_matches('#').is_empty();
-        if hides_element && (in_adblock_list || !is_comment(text)) {
+        let hides_element = adblock::is_cosmetic(first) && !first.trim_start_matches('#').is_empty();
+        if hides_element && (dialect.is_adblock || !is_comment(text)) {
             return Self::OtherRule;
         }
-        if unquote(text).is_empty() || is_comment(text) || is_adblock_header(text) {
+        if unquote(text).is_empty() || is_comment(text) || adblock::is_header(text) {
             return Self::Comment;
         }
-        if let Some(rule) = Self::dnsmasq(first) {
+        if let Some(rule) = dns::dnsmasq(first) {
             return rule;
         }
-        let text = unquote(without_comment(text));
+        let is_url =
+            first.split('#').next().is_some_and(|start| start.contains('/')) && !is_range(without_comment(text));
+        let has_fragment = is_url && !without_separate_comment(text).contains([' ', '\t']);
+        let text = if has_fragment { without_separate_comment(text) } else { without_comment(text) };
+        let keeps_end = is_url && dialect.has_pages && !dialect.has_empty_columns && !text.starts_with('"');
+        let text = if keeps_end { text } else { unquote(text) };
         if text.starts_with('|') || text.starts_with("@@") {
-            return Self::adblock(text);
+            return adblock::parse(text, dialect.has_pages);
         }
-        match Self::words(text) {
-            Self::Plain(name) if in_adblock_list && !is_bare_name(name) => Self::OtherRule,
-            Self::Domains(..) | Self::Invalid if in_adblock_list => Self::OtherRule,
+        match dns::unbound(text).unwrap_or_else(|| Self::words(text)) {
+            Self::Plain(url) if dialect.has_pages && url.contains("://") && !url.contains(['*', '^', '$']) => {
+                Self::Plain(url)
+            }
+            Self::Plain(name) if dialect.is_adblock && !is_bare_name(name) => Self::OtherRule,
+            Self::Subtree(Syntax::Wildcard, _) | Self::Invalid if dialect.is_adblock => Self::OtherRule,
             line => line,
         }
     }
 
-    /// Parses `address=/a.example/b.example/0.0.0.0` and the like.
-    fn dnsmasq(text: &'a str) -> Option<Self> {
-        let (option, rest) = text.split_once("=/")?;
-        let (names, target) = rest.rsplit_once('/')?;
-        match option {
-            // This sends the names to the usual servers again.
-            "server" | "local" if target == "#" => Some(Self::Exception(names)),
-            "address" | "server" | "local" => Some(Self::Domains(Syntax::Dnsmasq, names)),
-            _ => None,
-        }
-    }
-
-    fn adblock(text: &'a str) -> Self {
-        let rule = text.strip_prefix("@@");
-        let (is_exception, rule) = (rule.is_some(), rule.unwrap_or(text));
-        let (pattern, options) = rule.split_once('$').unwrap_or((rule, ""));
-        let Some(pattern) = pattern.strip_prefix("||") else { return Self::OtherRule };
-        let name = ["^", "^|", "^*", "/", "/*"].iter().find_map(|end| pattern.strip_suffix(end)).unwrap_or(pattern);
-        let name = name.strip_prefix("*.").unwrap_or(name);
-        let has = |wanted: &str| options.split(',').any(|option| option == wanted);
-        let is_unconditional = options.split(',').all(|option| match option {
-            "" | "important" | "badfilter" => true,
-            "popup" => WHOLE_SITE_OPTIONS.into_iter().any(has),
-            option => WHOLE_SITE_OPTIONS.contains(&option),
-        });
-        match (is_unconditional && is_bare_name(name), is_exception, has("badfilter")) {
-            (true, false, false) => Self::Domains(Syntax::Adblock, name),
-            // `$badfilter` disables the same rule without that option.
-            (true, true, false) | (true, false, true) => Self::Exception(name),
-            _ => Self::OtherRule,
+    /// The rule for a name that may begin with a wildcard.
+    pub(super) fn named(word: &'a str) -> Self {
+        match WILDCARDS.iter().find_map(|wildcard| word.strip_prefix(wildcard)) {
+            Some(name) if is_bare_name(name.trim_end_matches('.')) => Self::Subtree(Syntax::Wildcard, name),
+            Some(_) => Self::Invalid,
+            None => Self::Plain(word),
         }
     }
 
@@ -120,54 +128,19 @@ impl<'a> Line<'a> {
         if is_range(text) {
             return Self::Range;
         }
-        if ["local-zone:", "local-data:", "server:"].iter().any(|setting| text.starts_with(setting)) {
-            return Self::Unbound;
-        }
         let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let rest = rest.trim_start();
         if rest.is_empty() || is_number(rest) {
-            return match WILDCARDS.iter().find_map(|wildcard| first.strip_prefix(wildcard)) {
-                Some(name) if is_bare_name(name.trim_end_matches('.')) => Self::Domains(Syntax::Wildcard, name),
-                Some(_) => Self::Invalid,
-                None => Self::Plain(first),
-            };
+            return Self::named(first);
         }
         // macOS writes `fe80::1%lo0`.
-        match first.split('%').next().unwrap_or(first).parse() {
-            Ok(address) => Self::Hosts { address, names: rest },
-            Err(_) if rest.split_whitespace().any(|word| matches!(word, "CNAME" | "SOA" | "IN")) => Self::Zone,
-            Err(_) => Self::Invalid,
-        }
+        let address = first.split('%').next().unwrap_or(first).parse();
+        address.map_or(Self::Invalid, |address| Self::Hosts { address, names: rest })
     }
-}
-
-/// Whether lines are an Adblock list: it says so, or a tenth of its lines could be nothing else.
-pub(super) fn is_adblock<'a>(lines: impl Iterator<Item = &'a str>) -> bool {
-    let (mut count, mut rules) = (0_usize, 0);
-    for line in lines.map(trim).filter(|line| !line.is_empty() && !is_comment(line)) {
-        if is_adblock_header(line) {
-            return true;
-        }
-        count += 1;
-        rules += usize::from(line.starts_with("||") || line.starts_with("@@") || is_cosmetic(line));
-    }
-    rules * 10 > count
-}
-
-pub(super) fn is_adblock_header(text: &str) -> bool {
-    let begins = |name: &&str| text.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
-    text.ends_with(']') && ["[adblock", "[ublock", "[adguard"].iter().any(begins)
-}
-
-/// Whether a rule changes pages instead of blocking them: it has `##`, `#@#`, `#?#` or the like after its sites.
-fn is_cosmetic(text: &str) -> bool {
-    text.split_once('#').is_some_and(|(sites, rest)| {
-        rest.trim_start_matches(['@', '?', '$', '%']).starts_with('#') && !sites.contains(['/', ' ', '\t'])
-    })
 }
 
 /// Whether a text has nothing but a name: no path, port or pattern.
-fn is_bare_name(text: &str) -> bool {
+pub(super) fn is_bare_name(text: &str) -> bool {
     let is_allowed =
         |character: char| !character.is_ascii() || character.is_alphanumeric() || "._-".contains(character);
     text.chars().all(is_allowed)
@@ -188,11 +161,6 @@ fn is_range(text: &str) -> bool {
     }
 }
 
-/// Whether hosts files use an address to block names.
-pub(super) fn is_sink(address: IpAddr) -> bool {
-    address.is_unspecified() || address.is_loopback()
-}
-
 /// Whether a name in a hosts file is about the computer itself.
 pub(super) fn is_local(name: &str) -> bool {
     LOCAL_NAMES.iter().any(|local| name.eq_ignore_ascii_case(local)) || name.starts_with("ip6-") && !name.contains('.')
@@ -201,6 +169,17 @@ pub(super) fn is_local(name: &str) -> bool {
 /// The hash and the count of `HASH:COUNT`.
 pub(super) fn hash_and_count(text: &str) -> Option<(&str, &str)> {
     text.split_once(':').filter(|(_, count)| is_number(count))
+}
+
+/// Whether a text is an address of Ethereum, or one of Bitcoin in Bech32. Both are valid in either case.
+pub(super) fn is_caseless_wallet(text: &str) -> bool {
+    match text.as_bytes() {
+        [b'0', b'x' | b'X', ..] => text.len() == 42 && hex_digits(text).is_some(),
+        [b'b' | b'B', b'c' | b'C', b'1', rest @ ..] => {
+            matches!(rest.len(), 39 | 59) && rest.iter().all(u8::is_ascii_alphanumeric)
+        }
+        _ => false,
+    }
 }
 
 pub(super) fn is_number(text: &str) -> bool {
@@ -214,7 +193,11 @@ pub(super) fn is_comment(text: &str) -> bool {
 
 /// The text before its comment. Only `#` needs no blank before it, since URLs contain the other marks.
 pub(super) fn without_comment(text: &str) -> &str {
-    let text = text.split('#').next().unwrap_or(text);
+    without_separate_comment(text.split('#').next().unwrap_or(text))
+}
+
+/// The text before a comment that follows a blank. A URL keeps its fragment.
+fn without_separate_comment(text: &str) -> &str {
     let comment = text.match_indices([' ', '\t']).find(|(at, _)| is_comment(&text[at + 1..]));
     comment.map_or(text, |(at, _)| &text[..at]).trim_end()
 }

@@ -9,11 +9,12 @@ use silhouette_text::{TextReader, first_line};
 
 use super::{
     FileError,
-    entries::{Entries, Finding, Source, excerpt, is_key},
+    entries::{Entries, is_key},
+    finding::{Finding, Source, excerpt},
     line,
     row::{BLANKS, Row, rows},
 };
-use crate::KeyKind;
+use crate::{KeyKind, ranges::Range};
 
 /// How many rows show the separator and the number of columns.
 const SAMPLE_ROWS: usize = 100;
@@ -98,6 +99,8 @@ impl fmt::Display for Column {
 struct Layout {
     key: usize,
     value: Option<usize>,
+    /// Whether the keys are the first addresses of ranges, whose last ones are in the next column.
+    has_ranges: bool,
     /// The rows up to this line have titles.
     titles_line: Option<usize>,
     /// Whether those titles were recognised by their looks, and not by the name of a selected column.
@@ -181,7 +184,11 @@ impl<'a> Table<'a> {
     /// Whether the separator cannot be part of a hosts file, of `HASH:COUNT`, or of the comments after entries.
     pub(super) fn is_certain(&self) -> bool {
         let mut lines = silhouette_text::lines(self.body).take(SAMPLE_ROWS).filter(|line| !line.trim().is_empty());
+        // URLs may contain every separator, but then not all of them do.
+        let is_whole_url =
+            |row: &Row| self.kind == KeyKind::Url && matches!(&row.fields[..], [url] if self.is_typical(url));
         b",;|".contains(&self.separator)
+            && !self.sample.iter().any(is_whole_url)
             && lines.all(|text| line::without_comment(text).contains(char::from(self.separator)) || !text.contains(' '))
     }
 
@@ -200,8 +207,24 @@ impl<'a> Table<'a> {
         match self.kind {
             KeyKind::Text => false,
             KeyKind::Hex => !line::is_number(field) && is_key(self.kind, field),
-            KeyKind::Host | KeyKind::Domain => is_key(self.kind, field),
+            KeyKind::Ip => is_key(self.kind, field) && !keys::is_sink(field),
+            KeyKind::Host | KeyKind::Domain | KeyKind::Url => is_key(self.kind, field),
         }
+    }
+
+    /// Whether some two columns have the ends of ranges.
+    pub(super) fn has_ranges(&self) -> bool {
+        (0..self.width).any(|index| self.has_ranges_at(index))
+    }
+
+    /// Whether a column and the next have the first and the last address of a range, or an address and its netmask.
+    fn has_ranges_at(&self, index: usize) -> bool {
+        let has_address = |row: &&Row| row.fields.get(index).is_some_and(|field| Range::parse(field.trim()).is_some());
+        let rows = self.sample.iter().filter(has_address);
+        let ranges: Vec<_> = rows.clone().filter_map(|row| Range::parse(&range_at(row, index)?)).collect();
+        // In a log, the sources may all be lower than the destinations. But such ranges overlap.
+        let overlaps = ranges.windows(2).filter(|pair| pair[0].overlaps(pair[1])).count();
+        ranges.len() * 3 >= rows.count() * 2 && overlaps * 2 <= ranges.len() && ranges.iter().any(|it| it.is_several())
     }
 
     /// Whether most rows begin with a number, such as a rank.
@@ -227,8 +250,17 @@ impl<'a> Table<'a> {
     fn has_titles(&self) -> bool {
         let Some(first) = self.first_row() else { return false };
         let key_column = self.key_column();
+        let has_key = key_column.and_then(|index| first.fields.get(index)).is_some_and(|key| self.is_typical(key));
+        // A column may name the type of each row's key, such as `domain` or `ip`.
+        let is_type = |index: usize| {
+            has_key
+                && self
+                    .sample
+                    .iter()
+                    .any(|row| row.line > first.line && row.fields.get(index).is_some_and(|it| is_title(it)))
+        };
         let stands_out = |(index, field): (usize, &String)| {
-            is_title(field)
+            is_title(field) && !is_type(index)
                 || key_column == Some(index) && !is_key(self.kind, field.trim())
                 || field.contains(char::is_alphabetic)
                     && self.most(|row| row.fields.get(index).is_some_and(|field| is_number(field)))
@@ -243,11 +275,14 @@ impl<'a> Table<'a> {
         let shown: Vec<_> = fields.iter().take(SHOWN_COLUMNS).map(|field| excerpt(field.trim())).collect();
         let columns = if titles.is_some() { "with the columns" } else { "that begins with the fields" };
         let is_word = |title: &&str| title.chars().all(|character| character.is_alphanumeric() || character == '_');
-        let choice = self.key_column().map_or("--column and a title or number".to_owned(), |index| {
-            let title =
-                fields.get(index).map(|title| title.trim()).filter(|title| titles.is_some() && !title.is_empty());
-            format!("--column {}", title.filter(is_word).map_or((index + 1).to_string(), str::to_owned))
-        });
+        let ranges = (0..self.width).find(|index| self.has_ranges_at(*index));
+        let choice =
+            ranges.or_else(|| self.key_column()).map_or("--column and a title or number".to_owned(), |index| {
+                let kind = if ranges.is_some() && self.kind != KeyKind::Ip { "--keys ip " } else { "" };
+                let title =
+                    fields.get(index).map(|title| title.trim()).filter(|title| titles.is_some() && !title.is_empty());
+                format!("{kind}--column {}", title.filter(is_word).map_or((index + 1).to_string(), str::to_owned))
+            });
         format!("a table {columns} {}; select the keys with {choice}", shown.join(", "))
     }
 
@@ -263,6 +298,16 @@ impl<'a> Table<'a> {
             if layout.may_be_title {
                 entries.note(Finding::Titles, Source { line: first.line, text: &first.fields[layout.key] });
             }
+            let range_start =
+                [layout.key, layout.key.saturating_sub(1)].into_iter().find(|index| self.has_ranges_at(*index));
+            entries.warn(range_start.filter(|_| !layout.has_ranges).map(|index| {
+                format!(
+                    "columns {} and {} look like the ends of ranges, but only one address of each is read; for whole ranges, use \
+                     --keys ip --column {0}",
+                    index + 1,
+                    index + 2
+                )
+            }));
             if self.separator == BLANKS && self.kind == KeyKind::Text {
                 entries
                     .warn(Some("the lines are split at blanks; if each whole line is a key, omit --column".to_owned()));
@@ -307,7 +352,9 @@ impl<'a> Table<'a> {
         let may_be_title = title.is_some_and(|title| is_key(self.kind, title.trim()));
         let is_guessed_title = title.is_some() && !may_be_title;
         let titles_line = titles.map(|titles| titles.line).or(is_guessed_title.then_some(first.line));
-        Ok(Layout { key, value, titles_line, is_guessed_title, may_be_title })
+        let has_ranges = self.kind == KeyKind::Ip && self.has_ranges_at(key);
+        let value = value.filter(|value| !has_ranges || *value != key + 1);
+        Ok(Layout { key, value, has_ranges, titles_line, is_guessed_title, may_be_title })
     }
 
     /// Whether a row is blank or a comment. A full row of `text` is an entry, whatever it begins with.
@@ -326,7 +373,8 @@ impl<'a> Table<'a> {
             entries.reject(Finding::Invalid, Source { line, text: &self.join(row) });
             return Ok(());
         }
-        let source = Source { line, text: &row.fields[key] };
+        let range = layout.has_ranges.then(|| range_at(row, key)).flatten();
+        let source = Source { line, text: range.as_ref().unwrap_or(&row.fields[key]) };
         if row.fields.len() != self.width && (self.separator != BLANKS || self.kind == KeyKind::Text || value.is_some())
         {
             entries.note(Finding::UnevenRow, source);
@@ -340,6 +388,11 @@ impl<'a> Table<'a> {
     fn join(&self, row: &Row) -> String {
         row.fields.join(&char::from(self.separator).to_string())
     }
+}
+
+/// A field and the next, written as a range.
+fn range_at(row: &Row, index: usize) -> Option<String> {
+    Some(format!("{} {}", row.fields.get(index)?.trim(), row.fields.get(index + 1)?.trim()))
 }
 
 /// Whether a line of a table is a comment. `#hashtag` may be a key of `text`, and `;a` a row with an empty field.

@@ -157,7 +157,7 @@ proptest! {
     #[test]
     fn no_bucket_makes_a_reader_panic(changes in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 0..200)) {
         let manifest = SIGNED.manifest();
-        let (part, key) = (manifest.parts[0], manifest.key_salt.hash(b"site7.example"));
+        let (part, key) = (manifest.parts[0], manifest.index.salt.hash(b"site7.example"));
         let number = part.layout.bucket_of(part.salt.place(key).spot);
         let mut bucket = SIGNED.encodings[0].get(&number.to_le_bytes()).unwrap();
         for (index, byte) in changes {

@@ -1,7 +1,13 @@
 //! A list that exceeds a round is divided into parts, and readers treat all of them alike.
 
+use prost::Message as _;
+use silhouette_lookup::Description;
+use silhouette_proto::v1;
+
 use super::{LIMITS, Served, finish, hit, list_of, search};
-use crate::{FillError, KeyKind, List, ListError, RoundLimits};
+use crate::{
+    FillError, KeyKind, List, ListError, Manifest, PartQueries, PartSize, RoundLimits, bucket::Layout, draft::envelope,
+};
 
 const fn rounds_of(max_bytes_per_round: u64) -> RoundLimits {
     RoundLimits { max_bytes_per_round, ..LIMITS }
@@ -64,6 +70,65 @@ fn every_part_is_queried_and_checked_whatever_the_key() {
     let search = search(&manifest, &[&keys[0]], 0);
     let without_last = &served.fetch(&search)[..manifest.parts() - 1];
     assert!(matches!(finish(search, without_last), Err(ListError::Inconsistent(_))));
+}
+
+#[test]
+fn parts_share_queries_only_if_their_seeds_attempts_plans_and_buckets_are_equal() {
+    let keys = hashes(8_000);
+    let served = Served::of(&bare(&keys).plan(10, rounds_of(40_000)).unwrap(), "s/1", None);
+    let is_alike = |manifest: &Manifest| {
+        let mut asked = keys[..20].iter().map(|key| search(manifest, &[key], 0).bucket_keys());
+        asked.all(|of_parts| of_parts.iter().all(|of_part| *of_part == of_parts[0]))
+    };
+    assert!(served.manifest().shares_queries() && is_alike(&served.manifest()));
+
+    let changes: [fn(&mut v1::ListPart); 4] = [
+        |part| part.shape.as_mut().unwrap().hash_seed = vec![9; 32].into(),
+        |part| part.shape.as_mut().unwrap().attempt += 1,
+        |part| part.shape.as_mut().unwrap().query_bits += 1,
+        // The Merkle path keeps its length.
+        |part| part.buckets -= 1,
+    ];
+    for (number, change) in changes.into_iter().enumerate() {
+        let content = v1::ManifestEnvelope::decode(served.envelope.clone()).unwrap().manifest;
+        let mut content = v1::Manifest::decode(content).unwrap();
+        change(&mut content.parts[1]);
+        let changed = Manifest::read(envelope(content.encode_to_vec(), None)).unwrap();
+        assert!(!changed.shares_queries() && !is_alike(&changed), "change {number}");
+    }
+}
+
+#[test]
+fn a_plan_states_what_its_rounds_will_cost() {
+    for (part_queries, shared_queries) in [(PartQueries::Separate, false), (PartQueries::Shared, true)] {
+        let plan = bare(&hashes(8_000)).plan_for(10, rounds_of(40_000), part_queries).unwrap();
+        let (cost, served) = (plan.cost(), Served::of(&plan, "s/1", None));
+        let (round, parts) = (Description::from_wire(&served.shape).unwrap().plan, served.encodings.len() as u64);
+        let queries = if shared_queries { 1 } else { parts };
+        assert_eq!((cost.parts as u64, plan.shares_queries()), (parts, shared_queries));
+        assert_eq!(cost.further_check_bytes(), queries * round.query_bytes() + parts * round.answer_bytes());
+        assert_eq!((cost.hint_bytes, cost.memory_bytes), (parts * round.hint_bytes(), parts * round.matrix_bytes()));
+    }
+}
+
+#[test]
+fn values_of_very_different_lengths_fit_the_common_layout() {
+    let entries: Vec<_> = (0..3_000_usize)
+        .map(|number| (number.to_string(), "v".repeat(if number % 100 == 0 { 300 } else { 1 })))
+        .collect();
+    let plan = list_of(KeyKind::Text, entries.clone()).plan(10, rounds_of(40_000)).unwrap();
+    let sizes = plan.parts();
+    assert!(sizes.len() > 1 && sizes.iter().all(|size| *size == sizes[0] && size.charged_bytes <= 40_000), "{plan:?}");
+    let (keys, hits): (Vec<_>, Vec<_>) = entries.iter().map(|(key, value)| (key, Some(hit(key, value)))).unzip();
+    assert_eq!(Served::of(&plan, "s/1", None).get_many(&keys).unwrap(), hits);
+}
+
+#[test]
+fn a_list_that_exceeds_only_the_bound_on_its_buckets_is_counted() {
+    // In 16 parts of 32 buckets, the bound is at least 225 slots, and the fullest bucket has about 200 keys.
+    let layout = Layout { buckets: 32, slots: 224, fingerprint_bytes: 10, value_bytes: 0 };
+    let limits = RoundLimits { max_value_bytes: 2_500, max_bytes_per_round: PartSize::of(&layout).charged_bytes };
+    assert!(bare(&hashes(80_000)).plan(10, limits).unwrap().parts().len() > 13);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use silhouette_fuzz::config;
 use silhouette_proto::v1;
 
 use super::{LIMITS, Served, hit, list_of, plan, search};
-use crate::{FillError, Hit, KeyKind, ListError, Manifest, RoundLimits, Verdict, domain::MAX_CROWDED, draft};
+use crate::{FillError, Hit, KeyKind, ListError, Manifest, RoundLimits, Verdict, crowded::MAX_CROWDED, draft};
 
 /// The broadest entry of at least two labels that is the name or one of its parents.
 fn naive_verdict(entries: &BTreeMap<String, String>, name: &str) -> Option<Hit> {
@@ -59,7 +59,10 @@ proptest! {
     fn a_normal_form_is_its_own_normal_form(typed in "(https?:/{0,3}|x://|0x)?[a-cA-C0-2.:/@\\[\\]é。 _-]{0,12}") {
         for kind in KeyKind::ALL {
             if let Ok(normal) = kind.normal_form(typed.as_bytes()) {
-                prop_assert_eq!(kind.normal_form(&normal), Ok(normal.clone()));
+                // Without a scheme, an address with a path would be a range.
+                let scheme: &[u8] = if kind == KeyKind::Url { b"http://" } else { b"" };
+                let again = [scheme, &normal].concat();
+                prop_assert_eq!(kind.normal_form(&again), Ok(normal.clone()));
             }
         }
     }
@@ -128,7 +131,7 @@ fn a_repeated_key_keeps_its_first_value() {
 fn too_many_crowded_suffixes_make_the_groups_larger() {
     let sites = (0..=MAX_CROWDED).flat_map(|site| (0..33).map(move |page| (format!("p{page}.s{site}.example"), "")));
     let list = list_of(KeyKind::Domain, sites);
-    assert_eq!(list.crowded.as_bytes().len(), 6, "only `example` is crowded");
+    assert_eq!(list.index.crowded.to_bytes().len(), 6, "only `example` is crowded");
     let found = Served::new(list, "s/1", None).get_many(&["www.p32.s9.example", "p33.s9.example"]);
     assert_eq!(found.unwrap(), [Some(hit("p32.s9.example", "")), None]);
 }

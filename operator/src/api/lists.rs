@@ -1,7 +1,7 @@
 //! The types of `spec.lists` and `status.lists`.
 
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
-use kube::KubeSchema;
+use kube::{KubeSchema, core::Rule};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -11,12 +11,16 @@ use super::{PodTemplate, ResourcesSection};
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
-    // Not a rule of the field, since the API server would then quote the URL, which may have credentials.
-    validation = Rule::new("!has(self.url) || self.url.matches('^https?://[^[:space:]]+$')")
-        .message("url must begin with http:// or https://, and have no spaces")
-        .field_path(".url"),
-    validation = ("has(self.url) || has(self.secretName)", "set url, or name a Secret with the entry url in secretName"),
-    // Likewise, since someone may paste the private key.
+    validation = url_rule(),
+    validation = (
+        "has(self.url) || has(self.secretName) || has(self.sources)",
+        "set url, or name a Secret with the entry url in secretName, or set sources"
+    ),
+    validation = (
+        "!has(self.sources) || !(has(self.url) || has(self.column) || has(self.secretName))",
+        "with sources, set url, column and secretName in each source instead"
+    ),
+    // Not a rule of the field, which the API server would quote, since someone may paste the private key.
     validation = Rule::new("!has(self.publicKey) || self.publicKey.matches('^[0-9A-Fa-f]{64}$')")
         .message("publicKey must be the 64 hexadecimal digits that silhouettectl series keygen printed")
         .field_path(".publicKey"),
@@ -28,6 +32,10 @@ use super::{PodTemplate, ResourcesSection};
     validation = (
         "has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))",
         "column, minKeys and signingKeySecretName are for hashed lists, so they need keys"
+    ),
+    validation = (
+        "has(self.keys) || !(has(self.sources) || has(self.allowlists) || has(self.allow))",
+        "sources, allowlists and allow are for hashed lists, so they need keys"
     )
 )]
 pub struct ListEntry {
@@ -43,6 +51,22 @@ pub struct ListEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub url: Option<String>,
+    /// Files that are joined into one list, in place of `url`, `column` and `secretName`. If one fails, nothing is
+    /// published. More than one needs an image of version 0.6.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 16), extend("x-kubernetes-list-type" = "atomic"))]
+    pub sources: Vec<ListSource>,
+    /// Files with entries that are never listed, one entry or rule per line. If one fails, nothing is published. They need an
+    /// image of version 0.6.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 8), extend("x-kubernetes-list-type" = "atomic"))]
+    pub allowlists: Vec<Allowlist>,
+    /// Entries that are never listed, each like a line of an allowlist. A change starts a Job at once. Anyone who can read this
+    /// resource or the Job's pod sees them. They need an image of version 0.6.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    // They reach the Job in an annotation, and those of a pod may have 256 KiB in all.
+    #[schemars(length(max = 250), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
+    pub allow: Vec<String>,
     /// When to publish the list again, as the schedule of a `CronJob`, such as `@hourly` or `*/15 * * * *`. Times are
     /// in the time zone of the Kubernetes controller manager, and Sunday is 0.
     #[schemars(length(min = 1, max = 128))]
@@ -58,8 +82,8 @@ pub struct ListEntry {
     /// mirrors one at a time. Mirrors of version 0.5 ignore it. Default: the public can only query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_downloads: Option<bool>,
-    /// The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Hex` or `Text`. Default: the list is not
-    /// hashed, and keys are compared byte for byte.
+    /// The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. `Url` and `Ip` need
+    /// an image of version 0.6. Default: the list is not hashed, and keys are compared byte for byte.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     // The schema of an optional enum would lose this description.
     #[schemars(with = "KeyKind")]
@@ -107,6 +131,79 @@ pub struct ListEntry {
     pub suspend: Option<bool>,
 }
 
+impl ListEntry {
+    /// Its `sources`, or else the one that its own fields describe.
+    pub(crate) fn all_sources(&self) -> Vec<ListSource> {
+        if !self.sources.is_empty() {
+            return self.sources.clone();
+        }
+        vec![ListSource { url: self.url.clone(), column: self.column.clone(), secret_name: self.secret_name.clone() }]
+    }
+
+    /// The fields for which the Jobs pass arguments that `silhouettectl` of version 0.5 refuses.
+    pub(crate) fn fields_that_need_0_6(&self) -> Vec<&'static str> {
+        let fields = [
+            (self.keys == Some(KeyKind::Url), "keys: Url"),
+            (self.keys == Some(KeyKind::Ip), "keys: Ip"),
+            (self.sources.len() > 1, "several sources"),
+            (self.all_sources().iter().any(|source| source.url.is_none()), "a URL in a Secret"),
+            (!self.allowlists.is_empty(), "allowlists"),
+            (!self.allow.is_empty(), "allow"),
+        ];
+        fields.into_iter().filter_map(|(is_used, name)| is_used.then_some(name)).collect()
+    }
+}
+
+/// One of the files that make up a list.
+#[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(
+    validation = url_rule(),
+    validation = ("has(self.url) || has(self.secretName)", "set url, or name a Secret with the entry url in secretName")
+)]
+pub struct ListSource {
+    /// The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it. Default: the entry `url` of
+    /// `secretName`, which suits a URL with a key, and needs an image of version 0.6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 2048))]
+    pub url: Option<String>,
+    /// The columns of a table that have the keys and the values, as `KEY` or `KEY,VALUE`: titles, or numbers from 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub column: Option<String>,
+    /// A Secret whose entry `headers` has headers for this download, one `Name: value` per line. If `url` is not set, the
+    /// Secret has the entry `url`, and `headers` is optional.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub secret_name: Option<String>,
+}
+
+/// A file with entries that are never listed.
+#[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = url_rule())]
+pub struct Allowlist {
+    /// The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it.
+    #[schemars(length(min = 1, max = 2048))]
+    pub url: String,
+    /// The column of a table that has the entries: a title, or a number from 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub column: Option<String>,
+    /// A Secret whose entry `headers` has headers for this download, one `Name: value` per line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub secret_name: Option<String>,
+}
+
+/// The rule of an object with a `url`. With a rule of the field itself, the API server would quote the URL, which may have
+/// credentials.
+fn url_rule() -> Rule {
+    Rule::new("!has(self.url) || self.url.matches('^https?://[^[:space:]]+$')")
+        .message("url must begin with http:// or https://, and have no spaces")
+        .field_path(".url")
+}
+
 /// The kind of the keys of a hashed list.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyKind {
@@ -114,6 +211,10 @@ pub enum KeyKind {
     Domain,
     /// Host names and IP addresses that match only themselves.
     Host,
+    /// URLs, each with all pages below it.
+    Url,
+    /// IP addresses and their ranges.
+    Ip,
     /// Hashes or addresses in hexadecimal.
     Hex,
     /// Whole lines or fields, byte for byte.
@@ -126,6 +227,8 @@ impl KeyKind {
         match self {
             Self::Domain => "domain",
             Self::Host => "host",
+            Self::Url => "url",
+            Self::Ip => "ip",
             Self::Hex => "hex",
             Self::Text => "text",
         }

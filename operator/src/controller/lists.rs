@@ -46,6 +46,9 @@ const RELEASES_WITHOUT_DOWNLOADS: [&str; 4] = ["0.1.", "0.2.", "0.3.", "0.4."];
 /// The warning about a list with `publicKey` whose nodes, and therefore its Jobs, are too old to check it.
 const KEY_IGNORED: &str = "publicKey has no effect until the image has version 0.6 or later";
 
+/// The beginning of the warning about fields with which the Jobs of such nodes fail.
+const IMAGE_TOO_OLD: &str = "Jobs fail until the image has version 0.6 or later, because of";
+
 /// The state of a cluster's lists.
 #[derive(Debug)]
 pub(super) struct ListsSeen {
@@ -103,6 +106,13 @@ fn last_status(cluster: &SilhouetteCluster, list: &ListEntry) -> ListStatus {
         cron_job: resources::list(&cluster.name_any(), &list.name),
         ..ListStatus::default()
     })
+}
+
+/// What an image of version 0.5 cannot do for this entry.
+fn warnings_for_0_5(entry: &ListEntry) -> impl Iterator<Item = String> {
+    let fields = entry.fields_that_need_0_6();
+    let failing = (!fields.is_empty()).then(|| format!("{IMAGE_TOO_OLD} {}", fields.join(", ")));
+    entry.public_key.is_some().then(|| KEY_IGNORED.to_owned()).into_iter().chain(failing)
 }
 
 fn problem(error: &Error) -> Problem {
@@ -194,8 +204,10 @@ impl Pass<'_> {
             let list = answer.iter().flatten().find(|list| list.series == entry.name);
             if answer.is_some() {
                 in_service::describe(status, entry, list, &Time(now));
-                status.warnings.retain(|warning| warning != KEY_IGNORED);
-                status.warnings.extend((list.is_none() && entry.public_key.is_some()).then(|| KEY_IGNORED.to_owned()));
+                status.warnings.retain(|warning| warning != KEY_IGNORED && !warning.starts_with(IMAGE_TOO_OLD));
+                if list.is_none() {
+                    status.warnings.extend(warnings_for_0_5(entry));
+                }
             }
             let needs_job = list.map(|list| !in_service::is_served(list) || needs_replacement(entry, status, now));
             let cron_job = cron_jobs.iter().find(|cron_job| cron_job.name_any() == status.cron_job);

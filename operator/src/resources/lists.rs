@@ -1,5 +1,7 @@
 //! Builds the objects that publish a list: a `CronJob`, its account, and the Job that runs at once.
 
+use std::collections::BTreeSet;
+
 use k8s_openapi::{
     api::{
         batch::v1::{CronJob, Job},
@@ -67,14 +69,18 @@ pub struct ListObjects {
 }
 
 impl ListObjects {
-    /// `has_headers` says whether the entry's Secret has headers for the download.
-    pub fn of(cluster: &SilhouetteCluster, entry: &ListEntry, has_headers: bool) -> Result<Self, ResourcesError> {
+    /// `with_headers` names those of the Secrets with a source's URL that also have headers.
+    pub fn of(
+        cluster: &SilhouetteCluster,
+        entry: &ListEntry,
+        with_headers: &BTreeSet<String>,
+    ) -> Result<Self, ResourcesError> {
         let subject = Subject::of(cluster)?;
         let name = list(subject.name, &entry.name);
         let mut metadata = subject.metadata_of(labels::LIST, &name);
         let own = [(labels::LIST_OF, subject.name), (labels::LIST_NAME, &name)];
         metadata.labels.get_or_insert_default().extend(own.map(|(label, value)| (label.to_owned(), value.to_owned())));
-        let template = list_template(subject, entry, has_headers, metadata.clone())?;
+        let template = list_template(subject, entry, with_headers, metadata.clone())?;
         let mut annotations = metadata.annotations.clone().unwrap_or_default();
         let hash = short_hash("silhouette.dev v1 operator job template", &template.to_string());
         annotations.insert(labels::JOB_TEMPLATE.to_owned(), hash);

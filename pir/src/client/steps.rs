@@ -140,7 +140,7 @@ fn what_is_traced() {
             HintSize::Small => small_plan(2_048, 2, 8, LweParameters::planned_for_small_hint(Sigma::ThirtyTwo)),
         };
         let (client, _, database) = client(&plan);
-        let [first, second] = INPUTS.map(|key| client.round.parameters.probe(&key).shard());
+        let [first, second] = INPUTS.map(|key| client.encryptor.parameters.probe(&key).shard());
         assert!(plan.shape().shards() == 1 || first != second, "the keys must be in different shards");
         let prepare = |seed| client.prepare_from(Instructions::detect(), QuerySeed::known(seed));
         let answer = database.answer(&prepare([1; 32]).query(b"another key").0).expect("a query");

@@ -101,7 +101,8 @@ fn noise(plan: &Plan, queries: u64, variance: impl Fn(f64) -> f64) -> Vec<Vec<f6
     for number in 0..queries {
         let key = number.to_le_bytes();
         let (query, pending) = client.query_from(&key, seed(number));
-        let phases = pending.phases(&database.answer(&query).expect("a query")).expect("an answer");
+        let answer = database.answer(&query).expect("a query");
+        let phases = pending.decryptor.phases(&pending.secret.secret, &answer).expect("an answer");
         let selection = Selection::place(&encoding.parameters().probe(&key), plan.rows());
         let selected: Vec<usize> =
             selection.bits().enumerate().filter(|(_, bit)| *bit == 1).map(|(row, _)| row).collect();
@@ -218,6 +219,9 @@ fn nothing_secret_is_printed() {
     assert_eq!(format!("{prepared:?}"), "PreparedQuery(redacted)");
     let (_, pending) = prepared.query(b"key");
     assert_eq!(format!("{pending:?}"), "PendingAnswer(redacted)");
+    let blank = client.encryptor.prepare().expect("randomness");
+    assert_eq!(format!("{blank:?}"), "BlankQuery(redacted)");
+    assert_eq!(format!("{:?}", blank.query(b"key").1), "QuerySecret(redacted)");
 }
 
 #[test]

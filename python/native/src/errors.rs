@@ -88,10 +88,12 @@ pub(crate) fn in_python(message: &str) -> String {
 /// A message about a list that names the arguments of `publish_hashed`: `--keys host` becomes `keys="host"`.
 pub(crate) fn list_flags_in_python(message: &str) -> String {
     let argument = |word: &str| {
-        let flags = ["--keys", "--column", "--min-keys", "--sign-with", "--valid-for", "--fingerprint-bytes"];
+        let flags =
+            ["--keys", "--column", "--allow", "--min-keys", "--sign-with", "--valid-for", "--fingerprint-bytes"];
         let flag = flags.into_iter().find(|flag| word.trim_end_matches([',', ';']) == *flag)?;
         Some(format!("{}={}", flag[2..].replace('-', "_"), &word[flag.len()..]))
     };
+    let message = message.replace("its own --from", "its own Source");
     let (mut words, mut converted) = (message.split(' ').peekable(), Vec::new());
     while let Some(word) = words.next() {
         let Some(mut argument) = argument(word) else {

@@ -28,7 +28,7 @@ mod _native {
             AgreedPlan, EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, find_shape, is_plot, plot,
             simulate, spreads,
         },
-        lists::{Entries, SigningKey},
+        lists::{Draft, Entries, SigningKey},
         series::{Baseline, Series, check_signer},
     };
 

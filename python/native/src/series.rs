@@ -101,11 +101,11 @@ impl Series {
         options: HashedListOptions,
         progress: Py<Progress>,
     ) -> Started<'py> {
-        let (file, value_type) = entries.borrow_mut().take()?;
-        let summary = file.summary().join("\n");
-        let tallies =
-            [file.read, file.skipped, file.list.summary().covered.clone()].map(|tally| (tally.count, tally.example));
-        let mut publish = self.0.publish_hashed(file.list).retention(retention(options.retention)?);
+        let (list, report) = entries.borrow_mut().take()?;
+        let (summary, value_type) = (report.lines.join("\n"), report.value_type.unwrap_or(ValueType::Text));
+        let (covered, freed) = (list.summary().covered.clone(), list.summary().freed.clone());
+        let tallies = [report.read, report.skipped, covered, freed].map(|tally| (tally.count, tally.example));
+        let mut publish = self.0.publish_hashed(list).retention(retention(options.retention)?);
         publish =
             publish.baseline(options.baseline.0).value_type(value_type.recorded()).on_progress(report_steps(progress));
         if let Some(key) = key {

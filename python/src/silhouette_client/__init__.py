@@ -30,7 +30,7 @@ from .errors import (
     TimedOutError,
     UnreachableError,
 )
-from .lists import PublishedList, SigningKey, Tally
+from .lists import PublishedList, SigningKey, Source, Tally
 from .node import LocalNode
 from .results import CheckedKeys, Invalid, KeyResult, Listed, SeriesValues, Unlisted
 from .rounds import HashedList, Published, Round, RoundSpec
@@ -70,6 +70,7 @@ __all__ = [
     "SigningKey",
     "SilhouetteError",
     "SilhouetteWarning",
+    "Source",
     "Tally",
     "TimedOutError",
     "Unlisted",

@@ -84,18 +84,16 @@ class SigningKey:
     def public_key(self) -> str: ...
 
 @final
-class Entries:
-    @staticmethod
+class Draft:
+    def __new__(cls, kind: KeyKind, value_type: TypeName | None) -> Draft: ...
     def read(
-        blocks: Iterator[bytes],
-        size: int,
-        kind: KeyKind,
-        column: str | None,
-        value_type: TypeName | None,
-        progress: Progress,
-    ) -> Future[Entries]: ...
-    @staticmethod
-    def collect(items: Iterable[Any], kind: KeyKind, value_type: TypeName | None) -> Future[Entries]: ...
+        self, role: dict[str, Any], blocks: Iterator[bytes], size: int, column: str | None, progress: Progress
+    ) -> Future[Draft]: ...
+    def collect(self, role: dict[str, Any], items: Iterable[Any]) -> Draft: ...
+    def finish(self, progress: Progress) -> Future[Entries]: ...
+
+@final
+class Entries:
     def warnings(self) -> list[str]: ...
 
 _PublishedList: TypeAlias = tuple[Round, int, list[tuple[int, str | None]], str]

@@ -19,7 +19,7 @@ ItemT = TypeVar("ItemT", covariant=True)
 TypeName: TypeAlias = Literal["bytes", "text", "i64", "u64", "f64", "json"]
 """The names that rounds and `silhouettectl` have for types of values."""
 
-KeyKind: TypeAlias = Literal["domain", "host", "hex", "text"]
+KeyKind: TypeAlias = Literal["domain", "host", "url", "ip", "hex", "text"]
 """What the keys of a hashed list are, which decides the spellings that match."""
 
 Array: TypeAlias = np.ma.MaskedArray[Any, np.dtype[Any]]

@@ -2,7 +2,8 @@
 
 import os
 import threading
-from collections.abc import Iterable, Iterator, Mapping
+import warnings
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError, Future
 from contextlib import nullcontext
 from dataclasses import dataclass, field
@@ -12,7 +13,7 @@ from typing import IO, Any, Self, TypeAlias, TypedDict, cast
 
 from . import _native, _values
 from ._values import Key, KeyKind, Value
-from .errors import InvalidArgumentError
+from .errors import InvalidArgumentError, SilhouetteWarning
 from .rounds import Round
 
 FilePath: TypeAlias = str | os.PathLike[str]
@@ -27,6 +28,26 @@ BLOCK_BYTES = 1 << 20
 """How much of a file is in memory at a time."""
 
 FINGERPRINT_BYTES = range(5, 17)
+
+MOST_PATHS = 20
+"""A longer list of strings is not checked for being a list of paths."""
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """One of several sources or allowlists of a hashed list. Each is read and checked on its own."""
+
+    entries: Entries
+
+    column: Column | tuple[Column, Column] | None = field(default=None, kw_only=True)
+    """If it is a table, the column of the keys, or those of the keys and the values."""
+
+    name: str | None = field(default=None, kw_only=True)
+    """Identifies it in messages, and from one publication to the next. By default, its path or else its position."""
+
+
+Sources: TypeAlias = Entries | Source | Sequence[Source | os.PathLike[str]]
+"""The entries of one source, or several sources."""
 
 
 class SigningKey:
@@ -81,6 +102,9 @@ class HashedListOptions(TypedDict, total=False):
     column: Column | tuple[Column, Column]
     """In a file that is a table, the column of the keys, or those of the keys and the values."""
 
+    allow: Sources
+    """Keys that must not be listed, in the same forms as the entries. A domain frees only itself."""
+
     value_type: type[Value]
     """Converts numbers, and the values of a file, which are otherwise `str`."""
 
@@ -133,34 +157,73 @@ class PublishedList:
     """Lines of a file that gave no entry, apart from comments; or other domains of one label."""
 
     covered: Tally
-    """Domains that were dropped, since they lie below another entry."""
+    """Domains and URLs that were dropped, since they lie below another entry."""
+
+    freed: Tally = Tally(0, None)
+    """Entries that were dropped, since an exception or the allowlist frees them."""
 
     summary: str = field(repr=False)
     """These numbers and examples, as `silhouettectl series publish` prints them."""
 
 
 def read_entries(
-    entries: Entries, kind: KeyKind, options: HashedListOptions, progress: _native.Progress
-) -> Future[_native.Entries]:
-    """Starts to read a file or to collect keys. Either is read once, and is never in memory as a whole."""
-    value_type, column = _values.value_type(options.get("value_type")), options.get("column")
+    entries: Sources, kind: KeyKind, options: HashedListOptions, progress: _native.Progress
+) -> Iterator[Future[Any]]:
+    """Reads the allowlists and then the sources, each once and as a stream.
+
+    The caller waits for each step before it asks for the next. The last one gives the `_native.Entries`.
+    """
     # Before a long file is read.
     if options.get("fingerprint_bytes") not in (None, *FINGERPRINT_BYTES):
         raise InvalidArgumentError(f"fingerprint_bytes is from {FINGERPRINT_BYTES[0]} to {FINGERPRINT_BYTES[-1]}")
-    file: Path | IO[Any]
-    if isinstance(entries, str | os.PathLike):
-        file = Path(entries)
-        size = file.stat().st_size
-    elif hasattr(entries, "read"):
-        file, size = cast(IO[Any], entries), 0
-    elif column is not None:
-        raise TypeError("column selects from a file; of a table in memory, pass the column itself")
-    else:
-        return _native.Entries.collect(_items(entries), kind, value_type)
-    columns = ",".join(map(str, column)) if isinstance(column, tuple | list) else column
+    draft = _native.Draft(kind, _values.value_type(options.get("value_type")))
+    allowlists = _sources(options["allow"], None) if "allow" in options else []
+    sources = _sources(entries, options.get("column"))
+    for title, alike in [("allowlist", allowlists), ("source", sources)]:
+        for number, source in enumerate(alike, 1):
+            path = os.fspath(source.entries) if isinstance(source.entries, str | os.PathLike) else None
+            name = source.name or path or f"{title} {number}"
+            role = {
+                "is_allowlist": alike is allowlists,
+                "name": name if len(allowlists) + len(sources) > 1 else None,
+                "identity": name if len(sources) > 1 else None,
+            }
+            if path is not None or hasattr(source.entries, "read"):
+                yield (reading := _read_file(draft, role, source, progress))
+                draft = reading.result()
+            elif source.column is not None:
+                raise TypeError("column selects from a file; of a table in memory, pass the column itself")
+            else:
+                draft = draft.collect(role, _items(cast(Iterable[Any], source.entries)))
+    yield draft.finish(progress)
+
+
+def _sources(given: Sources, column: Column | tuple[Column, Column] | None) -> list[Source]:
+    """Returns the sources, given either several of them or the entries of one."""
+    items = [given] if isinstance(given, Source) else given if isinstance(given, list | tuple) else []
+    if not items or not isinstance(items[0], Source | os.PathLike):
+        # `Path.is_file` raises an error for a key that is too long for a path.
+        are_files = (isinstance(item, str) and os.path.isfile(item) for item in items)  # noqa: PTH113
+        if 0 < len(items) <= MOST_PATHS and all(are_files):
+            message = "these strings are names of files, but are taken as keys; to read the files, pass Source(path)"
+            warnings.warn(message, SilhouetteWarning, stacklevel=4)
+        return [Source(cast(Entries, given), column=column)]
+    if column is not None:
+        raise TypeError("column belongs to one source; pass it as Source(path, column=...)")
+    if not all(isinstance(item, Source | os.PathLike) for item in items):
+        raise TypeError("sources and keys are mixed; wrap each path, and each collection of keys, in Source(...)")
+    return [item if isinstance(item, Source) else Source(cast(FilePath, item)) for item in items]
+
+
+def _read_file(
+    draft: _native.Draft, role: dict[str, Any], source: Source, progress: _native.Progress
+) -> Future[_native.Draft]:
+    """Starts to read a path or an open file."""
+    file = Path(source.entries) if isinstance(source.entries, str | os.PathLike) else cast(IO[Any], source.entries)
+    size = file.stat().st_size if isinstance(file, Path) else 0
+    column = ",".join(map(str, source.column)) if isinstance(source.column, tuple | list) else source.column
     has_ended = threading.Event()
-    blocks = _blocks(file, has_ended)
-    reading = _native.Entries.read(blocks, size, kind, None if columns is None else str(columns), value_type, progress)
+    reading = draft.read(role, _blocks(file, has_ended), size, None if column is None else str(column), progress)
     reading.add_done_callback(lambda _: has_ended.set())
     return reading
 

@@ -17,7 +17,7 @@ from ._native import Baseline, Progress
 from ._progress import result, result_shown
 from ._values import Key, KeyKind, Pairs, Value
 from .errors import InvalidArgumentError, PossiblyOldWarning, SilhouetteWarning
-from .lists import Entries, HashedListOptions, PublishedList, Tally, read_entries, signing_key
+from .lists import HashedListOptions, PublishedList, Sources, Tally, read_entries, signing_key
 from .results import CheckedKeys, SeriesValues, checked_keys, series_values
 from .rounds import Round
 
@@ -68,8 +68,10 @@ class ListOptions(TypedDict, total=False):
 
 def _published_list(published: "_native._PublishedList") -> PublishedList:
     round, entries, tallies, summary = published
-    read, skipped, covered = itertools.starmap(Tally, tallies)
-    return PublishedList(round=round, entries=entries, read=read, skipped=skipped, covered=covered, summary=summary)
+    read, skipped, covered, freed = itertools.starmap(Tally, tallies)
+    return PublishedList(
+        round=round, entries=entries, read=read, skipped=skipped, covered=covered, freed=freed, summary=summary
+    )
 
 
 @dataclass(frozen=True)
@@ -202,7 +204,7 @@ class Series(_SeriesCalls):
         """
         return self.publish(_with_empty_values(keys), **options)
 
-    def publish_hashed(self, entries: Entries, *, keys: KeyKind, **options: Unpack[HashedListOptions]) -> PublishedList:
+    def publish_hashed(self, entries: Sources, *, keys: KeyKind, **options: Unpack[HashedListOptions]) -> PublishedList:
         """Publishes the next list as a hashed one, whose keys match however they are typed, and which can be signed.
 
         A series is hashed from its first list, or never. If the call fails, readers keep the previous list. Whatever
@@ -214,11 +216,12 @@ class Series(_SeriesCalls):
         Args:
             entries: A file, as a path or open: a hosts file, Adblock rules, a table, or another form of
                 docs/guides/list-files.md. Or keys, such as a column of a data frame; tuples of a key and a value; or
-                a dictionary.
-            keys: `domain` for names with all names below them, `host` for exact names and IP addresses, `hex` for
-                hashes, or `text` for keys that match byte for byte.
-            **options: `column` and `value_type`; `sign_with`, `public_key`, and `valid_for` in seconds; `min_keys`;
-                `baseline`; `fingerprint_bytes`; `retention`.
+                a dictionary. Or a list of several `Source`s; if one of them fails, nothing is published.
+            keys: `domain` for names with all names below them, `host` for exact names and IP addresses, `url` for
+                pages and sites, `ip` for ranges of addresses, `hex` for hashes, or `text` for keys that match byte
+                for byte.
+            **options: `allow`; `column` and `value_type`; `sign_with`, `public_key`, and `valid_for` in seconds;
+                `min_keys`; `baseline`; `fingerprint_bytes`; `retention`.
 
         Raises:
             InvalidArgumentError: The file is not a list of this kind.
@@ -243,7 +246,8 @@ class Series(_SeriesCalls):
         _refuse_unknown(options, HashedListOptions)
         key, reading, progress = signing_key(options), Progress(), Progress()
         baseline = None if options.get("baseline") else self._series.baseline()
-        read = result_shown(read_entries(entries, keys, options, reading), reading, "reading")
+        for step in read_entries(entries, keys, options, reading):
+            read = result_shown(step, reading, "reading")
         if baseline is not None:
             options["baseline"] = result(baseline)
         call = self._publish_hashed(read, key, options, progress)
@@ -342,13 +346,14 @@ class AsyncSeries(_SeriesCalls):
         return await self.publish(_with_empty_values(keys), **options)
 
     async def publish_hashed(
-        self, entries: Entries, *, keys: KeyKind, **options: Unpack[HashedListOptions]
+        self, entries: Sources, *, keys: KeyKind, **options: Unpack[HashedListOptions]
     ) -> PublishedList:
         """Publishes the next list as a hashed one, from a file, keys or pairs."""
         _refuse_unknown(options, HashedListOptions)
         key = signing_key(options)
         baseline = None if options.get("baseline") else self._series.baseline()
-        read = await asyncio.wrap_future(read_entries(entries, keys, options, Progress()))
+        for step in read_entries(entries, keys, options, Progress()):
+            read = await asyncio.wrap_future(step)
         if baseline is not None:
             options["baseline"] = await asyncio.wrap_future(baseline)
         call = self._publish_hashed(read, key, options, Progress())

@@ -1,6 +1,7 @@
 //! The service `Retrieval`: serves the Ready rounds that this node holds, with or without a leader, or those
 //! that this mirror has copied.
 
+mod parts;
 mod pool;
 mod queue;
 mod series;
@@ -12,7 +13,7 @@ use futures::{StreamExt, stream, stream::BoxStream};
 use pool::{PoolError, PoolSettings, QueryPool};
 use queue::{Bounds, Origin, QueueFull};
 use silhouette_proto::{
-    MIRROR_HEADER,
+    MAX_LIST_PARTS, MIRROR_HEADER,
     v1::{self, get_shape_request, retrieval_server::Retrieval},
 };
 use tokio::time::timeout;
@@ -176,6 +177,14 @@ fn origin<T>(request: &Request<T>, caller: &Caller) -> Origin {
     Origin { connection: CallerInfo::address_in(request.extensions()), is_anonymous: caller.is_anonymous() }
 }
 
+/// Cuts off a repeated field at a length that will be refused. Empty elements take up to 28 times their length in memory, and
+/// finding the round may take a while.
+fn at_most<T>(mut elements: Vec<T>, length: usize) -> Vec<T> {
+    elements.truncate(length);
+    elements.shrink_to_fit();
+    elements
+}
+
 fn too_many_queries(QueueFull { setting, limit, backlog }: QueueFull) -> ApiError {
     ApiError::TooManyQueries { setting, limit, backlog }
 }
@@ -243,11 +252,15 @@ impl Retrieval for RetrievalService {
 
     async fn get_hint(&self, request: Request<v1::GetHintRequest>) -> Result<Response<Self::GetHintStream>, Status> {
         let caller = Caller::of(&request);
-        let v1::GetHintRequest { round_uid, encoding_digest, offset } = request.into_inner();
+        let v1::GetHintRequest { round_uid, encoding_digest, offset, further_parts } = request.into_inner();
+        let further_parts = at_most(further_parts, MAX_LIST_PARTS);
         let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
         round.table()?;
-        let parts = self.parts(&caller, &round, RoundFile::Hint, offset)?;
-        let messages = parts.map(|part| {
+        let mut hints = vec![self.parts(&caller, &round, RoundFile::Hint, offset)?];
+        for part in self.further_parts(&caller, &round, further_parts).await? {
+            hints.push(self.parts(&caller, &part, RoundFile::Hint, 0)?);
+        }
+        let messages = hints.into_iter().flatten().map(|part| {
             let FilePart { bytes, total_bytes } = part?;
             Ok(v1::GetHintResponse { part: bytes, total_bytes })
         });
@@ -257,15 +270,18 @@ impl Retrieval for RetrievalService {
     async fn query(&self, request: Request<v1::QueryRequest>) -> Result<Response<v1::QueryResponse>, Status> {
         let caller = Caller::of(&request);
         let origin = origin(&request, &caller);
-        let v1::QueryRequest { round_uid, encoding_digest, query, mut further_queries } = request.into_inner();
-        // Empty queries take 16 times their length in memory, and finding the round may take a while.
-        further_queries.truncate(TOO_MANY_FOR_A_CALL);
-        further_queries.shrink_to_fit();
+        let v1::QueryRequest { round_uid, encoding_digest, query, further_queries, further_parts } =
+            request.into_inner();
+        let further_queries = at_most(further_queries, TOO_MANY_FOR_A_CALL);
+        let further_parts = at_most(further_parts, MAX_LIST_PARTS);
         let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
+        let further_parts = self.further_parts(&caller, &round, further_parts).await?;
+        parts::check_alike(&round, &further_parts)?;
         let plan = &round.table()?.plan;
-        let (expected, most) = (plan.query_bytes(), plan.queries_per_call());
+        let (expected, most) = (plan.query_bytes(), plan.queries_per_call_to(1 + further_parts.len()));
         let shape = Some(round.shape_for(&caller));
         let ServableRound { ready: ReadyRound { id, .. }, held } = round;
+        let matrices: Vec<_> = iter::once(held).chain(further_parts.into_iter().map(|part| part.held)).collect();
         if further_queries.len() >= most {
             let sentence = format!("a call may have at most {most} queries about this round");
             return Err(ApiError::field("further_queries", sentence).into());
@@ -277,14 +293,20 @@ impl Retrieval for RetrievalService {
         if found != expected {
             return Err(malformed.into());
         }
-        let answers = self.pool.answer(origin, held, queries).await.map_err(|why| match why {
+        let answers = self.pool.answer(origin, &matrices, &queries).await.map_err(|why| match why {
             PoolError::Malformed => malformed,
             PoolError::Full(full) => too_many_queries(full),
             PoolError::Panicked => ApiError::Busy,
         })?;
         let mut answers = answers.into_iter().map(Bytes::from);
         let answer = answers.next().unwrap_or_default();
-        Ok(self.vote(v1::QueryResponse { encoding_digest, answer, further_answers: answers.collect(), shape }))
+        let further_answers = answers.by_ref().take(queries.len() - 1).collect();
+        let answers_of = |part: &Arc<HeldRound>| v1::PartAnswers {
+            encoding_digest: part.encoding_digest().0.to_vec().into(),
+            answers: answers.by_ref().take(queries.len()).collect(),
+        };
+        let further_parts = matrices[1..].iter().map(answers_of).collect();
+        Ok(self.vote(v1::QueryResponse { encoding_digest, answer, further_answers, shape, further_parts }))
     }
 
     type DownloadEncodingStream = BoxStream<'static, Result<v1::DownloadEncodingResponse, Status>>;

@@ -32,7 +32,7 @@ use crate::{
     ids::RoundUid,
     node::{Member, NodeHandle},
     sealing::{self, SealError},
-    state::{Phase, Reply, Round, State},
+    state::{Feature, Phase, Reply, Round, State},
 };
 
 /// Messages of a stream to a client.
@@ -270,7 +270,8 @@ async fn list(
     let rounds =
         state.live_rounds().filter(|round| caller.may_see(round.id())).map(|round| (round.record.order, round));
     let limits = state.limits().changeable().map(|(name, value)| (name.to_owned(), value)).collect();
-    Ok(v1::ListRoundsResponse { limits, ..page.of(rounds, |round| wire::round(&state, round)) })
+    let cluster_version = if state.supports(Feature::SharedQueries) { state.version() } else { 0 };
+    Ok(v1::ListRoundsResponse { limits, cluster_version, ..page.of(rounds, |round| wire::round(&state, round)) })
 }
 
 /// The requested part of the list.

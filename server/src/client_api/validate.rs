@@ -234,6 +234,9 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
     spec.small_hint = given.small_hint;
     spec.plain = given.plain;
     spec.hashed = given.hashed;
+    if !given.seed_of_uid.is_empty() {
+        spec.seed_of = fields.take("seed_of_uid", given.seed_of_uid.parse::<RoundUid>());
+    }
     match given.value_length {
         Some(round_spec::ValueLength::MaxValueBytes(max_bytes)) => spec.values = ValueLayout::Variable { max_bytes },
         Some(round_spec::ValueLength::FixedValueBytes(bytes)) => spec.values = ValueLayout::Fixed { bytes },

@@ -1,6 +1,6 @@
 //! Converts an error into a gRPC status.
 
-use std::{collections::HashMap, time::Duration};
+use std::{collections::HashMap, iter, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use tonic::Status;
@@ -43,10 +43,12 @@ impl ApiError {
             Self::SeriesNotFound { series } => {
                 vec![("series", series.to_string())]
             }
-            Self::NotMirrored { round } => {
-                [Self::RoundNotFound { round: round.clone() }.metadata(), vec![("mirror", "true".to_owned())]].concat()
+            Self::NotMirrored { round, is_excluded } => {
+                [Self::RoundNotFound { round: round.clone() }.metadata(), at_mirror(*is_excluded)].concat()
             }
-            Self::SeriesNotMirrored { series } => vec![("series", series.to_string()), ("mirror", "true".to_owned())],
+            Self::SeriesNotMirrored { series, is_excluded } => {
+                [vec![("series", series.to_string())], at_mirror(*is_excluded)].concat()
+            }
             Self::RoundNotReady { id, phase } => vec![("roundId", id.to_string()), ("phase", phase.to_string())],
             Self::RoundFailed { id, why } => vec![("roundId", id.to_string()), ("why", why.clone())],
             Self::RoundNotHeld { id, holders } => {
@@ -209,6 +211,12 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
         | Rejection::MemberBudgetTooSmall { member, .. } => vec![("memberId", member.to_string())],
         Rejection::ChangeUnsafe { why } => vec![("why", why.clone())],
     }
+}
+
+/// The metadata of a mirror that lacks a round or series.
+fn at_mirror(is_excluded: bool) -> Metadata {
+    let names = iter::once("mirror").chain(is_excluded.then_some("excluded"));
+    names.map(|name| (name, "true".to_owned())).collect()
 }
 
 impl From<ApiError> for Status {

@@ -60,7 +60,7 @@ fn samples() -> Vec<ApiError> {
         ApiError::TlsRequired,
         ApiError::TlsEndedEarly,
         ApiError::Mirror,
-        ApiError::NotMirrored { round: RoundName::Id(id()) },
+        ApiError::NotMirrored { round: RoundName::Id(id()), is_excluded: true },
         ApiError::Unauthenticated { why: "the token expired".to_owned() },
         ApiError::Forbidden { why: "worker w0 may publish as w0, not as w1".to_owned() },
         ApiError::RoundNotFound { round: RoundName::Id(id()) },

@@ -266,6 +266,7 @@ impl State {
             return Err(Rejection::InvalidRequest { violations });
         }
         self.check_series(&id, &spec)?;
+        self.check_seed(&id, &spec)?;
         self.check_room(1)?;
         let limits = self.limits_for(&spec);
         let reserved = reservation(&spec, limits.as_deref().unwrap_or(&self.cluster.limits));

@@ -124,7 +124,8 @@ impl State {
             .filter(|version| *version > 0)
     }
 
-    /// The content of [`Command::Seal`](super::Command::Seal), from two fresh and independent random seeds.
+    /// The content of [`Command::Seal`](super::Command::Seal), from two fresh and independent random seeds. The first
+    /// sealing of a part takes the public seed that its spec names instead, if that round still exists.
     pub fn seal_plan(
         &self,
         uid: RoundUid,
@@ -137,6 +138,9 @@ impl State {
         }
         let version = self.encoding_version().ok_or(EncodingPlanError::NoVersion)?;
         let plan = plan_for(round.spec(), round.pairs())?;
+        let named = round.spec().seed_of.filter(|_| matches!(round.phase(), Phase::Open));
+        let named = named.and_then(|uid| self.live_round(uid)?.parameters());
+        let hash_seed = named.map_or(hash_seed, |parameters| parameters.hash_seed);
         Ok(EncodingPlan {
             parameters: EncodingParameters::new(&plan, version, hash_seed, self.supports(Feature::ChunkDigests)),
             cell_seed: SecretSeed::from_bytes(cell_seed),

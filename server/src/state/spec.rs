@@ -8,7 +8,7 @@ use silhouette_pir::HintSize;
 use silhouette_proto::v1;
 
 use super::{Feature, Limits, limits::how_to_raise, outcome::FieldViolation};
-use crate::ids::WorkerName;
+use crate::ids::{RoundUid, WorkerName};
 
 /// Which workers must have published before the round is sealed automatically.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,6 +154,9 @@ pub struct RoundSpec {
     /// Whether the round holds the buckets of a hashed list.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hashed: bool,
+    /// The part of the same list whose public seed the round takes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seed_of: Option<RoundUid>,
 }
 
 /// How [`ValueLayout`] is stored.
@@ -191,6 +194,7 @@ impl RoundSpec {
             small_hint: false,
             plain: false,
             hashed: false,
+            seed_of: None,
         }
     }
 
@@ -225,6 +229,7 @@ impl RoundSpec {
             small_hint,
             plain,
             hashed,
+            seed_of,
         } = self;
         let workers_field = match (expected, &other.expected) {
             (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",
@@ -252,6 +257,7 @@ impl RoundSpec {
             ("small_hint", *small_hint != other.small_hint),
             ("plain", *plain != other.plain),
             ("hashed", *hashed != other.hashed),
+            ("seed_of_uid", *seed_of != other.seed_of),
         ]
         .into_iter()
         .filter_map(|(field, differs)| differs.then_some(field))
@@ -316,6 +322,11 @@ impl RoundSpec {
                 .to_owned(),
         );
         require(!(self.hashed && self.plain), "hashed", "a hashed round cannot be plain".to_owned());
+        require(
+            self.hashed || self.seed_of.is_none(),
+            "seed_of_uid",
+            "only a hashed round can take the seed of another".to_owned(),
+        );
         require(self.retention_ms > 0, "retention_ms", "retention must not be 0".to_owned());
         require(
             (1..=MAX_EXPECTED_LOOKUPS).contains(&self.expected_lookups),
@@ -344,6 +355,7 @@ impl RoundSpec {
             small_hint,
             plain,
             hashed,
+            seed_of,
         } = *self;
         let options = [
             (
@@ -357,6 +369,7 @@ impl RoundSpec {
             ("small_hint", small_hint, Feature::SmallHints, "a round can have a small hint"),
             ("plain", plain, Feature::PlainRounds, "a round can be plain"),
             ("hashed", hashed, Feature::HashedLists, "a list can be hashed"),
+            ("seed_of_uid", seed_of.is_some(), Feature::SharedQueries, "the parts of a list can share a seed"),
         ];
         let mut used = options.into_iter().filter(|(_, is_used, ..)| *is_used);
         used.find_map(|(field, _, feature, ability)| FieldViolation::unless_supported(field, feature, ability, version))

@@ -236,6 +236,19 @@ spec:
       staleAfterSeconds: 10800
       suspend: true
       url: https://feeds.example/threats.csv?format=full&days=30
+    - allow:
+      - https://forms.example/our-survey
+      allowlists:
+      - column: site
+        secretName: intranet-headers
+        url: https://intranet.example/partners.csv
+      keys: Url
+      name: phishing
+      schedule: '@hourly'
+      sources:
+      - url: https://feeds.example/urls.txt
+      - column: url
+        secretName: reports-url
     - name: prices
       schedule: '@daily'
       url: https://feeds.example/prices.tsv

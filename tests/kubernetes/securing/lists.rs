@@ -2,6 +2,7 @@
 
 mod in_service;
 pub(super) mod kubelet;
+mod sources;
 mod stuck;
 
 use anyhow::{Context as _, Result, ensure};
@@ -184,10 +185,12 @@ async fn a_change_replaces_the_running_job_and_suspension_or_hibernation_stops_i
         .await
     };
     // No pod runs in this test, so nothing connects to the URL.
-    let mut list = json!({ "name": "blocklist", "url": "http://source.invalid/a", "schedule": "@every 1s" });
+    let mut list =
+        json!({ "name": "blocklist", "url": "http://source.invalid/a", "schedule": "@every 1s", "keys": "Text" });
     fixture.set_lists(&[&list]).await?;
     let first = only_job("").await?;
-    list["url"] = json!("http://source.invalid/b");
+    // The most that `allow` may have must fit into the annotations of a pod.
+    list["allow"] = json!(vec!["a".repeat(1024); 250]);
     fixture.set_lists(&[&list]).await?;
     let second = only_job(&first).await?;
 

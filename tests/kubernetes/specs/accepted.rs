@@ -19,6 +19,12 @@ fn specs() -> Vec<(&'static str, Value)> {
                 "lists": [{ "name": "a/B", "url": "http://a:80/?b=$(c)", "schedule": "*/5 1,2 * * MON", "public": true }],
             }),
         ),
+        (
+            "a list of ranges whose last exceptions were removed",
+            json!({ "lists": [{
+                "name": "a", "schedule": "@daily", "keys": "Ip", "sources": [{ "secretName": "a" }], "allowlists": [], "allow": [],
+            }] }),
+        ),
         ("five voters", json!({ "replicas": 5 })),
         ("an image by digest", json!({ "image": { "name": digest } })),
         ("an image without a registry", json!({ "image": { "name": "silhouette-server:dev" } })),
@@ -140,7 +146,15 @@ fn largest() -> Value {
     });
     let secrets: Vec<Value> = (0..8).map(|number| json!({ "name": format!("{number}{}", "s".repeat(252)) })).collect();
     let topology: Vec<Value> = (0..4).map(|number| json!({ "key": format!("{number}{}", "k".repeat(316)) })).collect();
+    let file = json!({ "url": format!("http://{}", "h".repeat(2041)) });
+    let list = |number| {
+        json!({
+            "name": format!("list-{number}"), "schedule": "@daily", "keys": "Url", "sources": vec![&file; 16],
+            "allowlists": vec![&file; 8],
+        })
+    };
     json!({
+        "lists": (0..16).map(list).collect::<Vec<_>>(),
         "image": { "name": format!("{}:1", "i".repeat(510)), "pullSecrets": secrets },
         "storage": { "size": "999999999999999", "storageClassName": "s".repeat(253) },
         "resources": { "memory": "999999999999999", "cpu": { "request": "9999.999", "limit": "9999999m" } },

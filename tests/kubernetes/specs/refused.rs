@@ -188,12 +188,50 @@ fn of_lists() -> Vec<Refused> {
     ]
 }
 
+fn of_sources_and_allowlists() -> Vec<Refused> {
+    let file = json!({ "url": "https://feeds.example" });
+    let with = |field: &str, value: Value| {
+        let mut list = json!({ "name": "blocklist", "sources": [file], "schedule": "@hourly", "keys": "Url" });
+        list[field] = value;
+        json!({ "lists": [list] })
+    };
+    let unhashed = |field: &str, value: Value| json!({ "lists": [{ "name": "prices", "url": file["url"], "schedule": "@hourly", field: value }] });
+    let (entry, local) = ("spec.lists[0]", json!([file, { "url": "/etc/hosts" }]));
+    vec![
+        Refused::new("a URL beside sources", with("url", file["url"].clone()), entry, "in each source"),
+        Refused::new("a column beside sources", with("column", json!("1")), entry, "in each source"),
+        Refused::new("a Secret beside sources", with("secretName", json!("a")), entry, "in each source"),
+        Refused::new("no sources", with("sources", json!([])), "spec.lists[0].sources", "at least 1 items"),
+        Refused::new("an empty source", with("sources", json!([file, {}])), "sources[1]", "set url, or name a Secret"),
+        Refused::new("a file as a source", with("sources", local.clone()), "sources[1].url", "must begin with http"),
+        Refused::new("a file as an allowlist", with("allowlists", local), "allowlists[1].url", "must begin with http"),
+        Refused::new(
+            "an allowlist's URL in a Secret",
+            with("allowlists", json!([{ "secretName": "a" }])),
+            "allowlists[0].url",
+            "Required value",
+        ),
+        Refused::new("an empty allowed entry", with("allow", json!([""])), "allow[0]", "at least 1 chars"),
+        Refused::new("too many allowed entries", with("allow", json!(vec!["a"; 251])), "allow", "at most 250 items"),
+        Refused::new("sources without keys", with("keys", Value::Null), entry, "need keys"),
+        Refused::new("allowlists without keys", unhashed("allowlists", json!([file])), entry, "need keys"),
+        Refused::new("allowed entries without keys", unhashed("allow", json!(["a"])), entry, "need keys"),
+    ]
+}
+
 #[tokio::test]
 async fn the_refusal_of_a_url_does_not_repeat_its_credentials() -> Result<()> {
     let namespace = Namespace::new().await?;
-    let list = json!({ "name": "a", "url": "feeds.example/?key=confidential", "schedule": "@hourly" });
+    let url = "feeds.example/?key=confidential";
+    let files = json!([{ "url": url }]);
+    let list = json!({ "name": "a", "url": url, "sources": files, "allowlists": files, "schedule": "@hourly" });
     let answer = create(&namespace, &with_spec(&json!({ "lists": [list] })), FieldValidation::Strict, Keep::No).await?;
-    anyhow::ensure!(answer.as_ref().is_err_and(|error| !error.to_string().contains("confidential")), "{answer:?}");
+    let refusal = answer.err().map(|error| error.to_string()).unwrap_or_default();
+    let fields = ["lists[0].url", "sources[0].url", "allowlists[0].url"];
+    anyhow::ensure!(
+        fields.iter().all(|field| refusal.contains(field)) && !refusal.contains("confidential"),
+        "{refusal}"
+    );
     namespace.passed();
     Ok(())
 }
@@ -357,6 +395,7 @@ async fn invalid_specs_are_refused_with_an_explanation() -> Result<()> {
         of_tls_and_access(),
         of_mirrors_and_secrets(),
         of_lists(),
+        of_sources_and_allowlists(),
         of_image_and_storage(),
         of_resources_and_rounds(),
         of_monitoring_network_and_scheduling(),

@@ -1,7 +1,7 @@
 //! Runs the commands of a page in one shell, with a private network, process table and /tmp. That needs root on Linux.
 //!
 //! So pages use the ports and folders that their readers use, several may run at once, and whatever they leave running
-//! ends with them.
+//! ends with them. A reader has only one machine and one shell, so a page fails if it leaves anything that would disturb the next.
 
 use std::{
     fs::{self, File},
@@ -32,7 +32,8 @@ const SAMPLE_GRAPH: &str = "graph/examples/friends.txt";
 
 /// Runs within the page's own namespaces, with the page's scratch folder and the folders of programs as arguments. The
 /// scratch folder becomes /tmp. Each command is read from a file into this one shell, so that variables and
-/// jobs stay, and its output, also that of jobs which it began, goes to a file of its own.
+/// jobs stay, and its output, also that of jobs which it began, goes to a file of its own. What the commands have left behind
+/// goes to the file `leftovers`.
 const SHELL: &str = r#"
 set -eu
 ip link set lo up
@@ -46,15 +47,30 @@ export GOCACHE=/tmp/tools/go-cache
 cd /tmp/home
 set +eu
 shift 3
+_state() {
+    # Hidden folders are the caches of tools.
+    find /tmp /tmp/home -mindepth 1 -maxdepth 1 -type d ! -name '.*' -printf 'the folder %p\n'
+    compgen -e -P 'the variable ' SILHOUETTE
+    echo "the shell in $PWD"
+}
+_state >/tmp/steps/state
 for _step in /tmp/steps/*.command; do
     . "$_step" >"${_step%.command}.output" 2>&1 </dev/null
     _status=$?
     echo "$_status" >"${_step%.command}.status"
     [ "$_status" = 0 ] || break
 done
+{
+    for _process in /proc/[0-9]*; do
+        read -r _id _program _condition _ <"$_process/stat" || continue
+        [ "$_id" = $$ ] || [ "$_condition" = Z ] || echo "the process $_id $_program"
+    done
+    _state | grep -vxFf /tmp/steps/state
+} >/tmp/steps/leftovers
+exit 0
 "#;
 
-/// Runs a page's commands in order; an error names the first that failed or printed something else.
+/// Runs a page's commands in order; an error names the first that failed or printed something else, or what they left behind.
 pub async fn run(page: &Page) -> Result<()> {
     let mut commands = Vec::new();
     for block in page.blocks()?.iter().filter(|block| block.is_session()) {
@@ -73,6 +89,13 @@ pub async fn run(page: &Page) -> Result<()> {
         })?;
     }
     ended.with_context(|| format!("the shell of {} is still running", page.name))?;
+    let leftovers = scratch.leftovers()?;
+    ensure!(
+        leftovers.is_empty(),
+        "{} leaves {}; end it as docs/getting-started.md does",
+        page.name,
+        leftovers.join(", ")
+    );
     Ok(())
 }
 
@@ -145,6 +168,11 @@ impl Scratch {
     fn output(&self, number: usize) -> String {
         let output = fs::read(self.step(number, "output")).unwrap_or_default();
         String::from_utf8_lossy(&output).into_owned()
+    }
+
+    fn leftovers(&self) -> Result<Vec<String>> {
+        let leftovers = fs::read_to_string(self.steps().join("leftovers")).context("the shell has ended early")?;
+        Ok(leftovers.lines().map(str::to_owned).collect())
     }
 
     fn shell_errors(&self) -> String {

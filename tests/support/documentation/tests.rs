@@ -24,7 +24,7 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
         "make image",
         "it needs the reader's registry; make test-image runs the same scripts",
     ),
-    ("docs/guides/private-lists.md", "npm install", "it needs Node.js; make test-browser installs the package"),
+    ("docs/guides/checking-lists.md", "npm install", "it needs Node.js; make test-browser installs the package"),
 ];
 
 #[test]

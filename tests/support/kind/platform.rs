@@ -184,16 +184,22 @@ fn port_for_pods() -> Result<SocketAddr> {
 pub struct ListSource {
     _process: Process,
     pub url: String,
+    /// The URL of [`Self::TABLE`].
+    pub table_url: String,
 }
 
 impl ListSource {
     /// The file of the sandbox that it serves. [`Sandbox::write`] replaces it.
     pub const FILE: &str = "hosts.txt";
+    /// A second such file, which does not exist until it is written.
+    pub const TABLE: &str = "table.csv";
 
     pub fn start(sandbox: &Sandbox, content: &str) -> Result<Self> {
         let (address, file) = (port_for_pods()?, sandbox.write(Self::FILE, content)?);
-        let server = format!("listen {address}; location = /{} {{ alias {}; }}", Self::FILE, file.display());
-        Ok(Self { _process: nginx(sandbox, &server)?, url: format!("http://{address}/{}", Self::FILE) })
+        let location = |name| format!("location = /{name} {{ alias {}; }}", file.with_file_name(name).display());
+        let server = format!("listen {address}; {} {}", location(Self::FILE), location(Self::TABLE));
+        let [url, table_url] = [Self::FILE, Self::TABLE].map(|name| format!("http://{address}/{name}"));
+        Ok(Self { _process: nginx(sandbox, &server)?, url, table_url })
     }
 }
 

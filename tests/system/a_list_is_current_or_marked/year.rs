@@ -39,7 +39,7 @@ const TOMBSTONE_MS: u64 = 5_000;
 const CHECK_INTERVAL: Duration = Duration::from_secs(4);
 /// A mirror marks its lists after three intervals without a confirmation, which a busy machine must not cause.
 const MIRROR_INTERVAL: Duration = Duration::from_millis(400);
-/// Splits a signed list into two parts.
+/// Splits a signed list into parts.
 const ROUND_LIMIT: &str = "max_bytes_per_round=1400";
 
 /// The servers, the job and the monitoring of one list.

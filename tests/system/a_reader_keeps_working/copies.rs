@@ -3,11 +3,12 @@
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::json;
 use silhouette_client::{
     Method, Mode, Reason, Series,
     lists::{SigningKey, Verdict},
 };
-use silhouette_harness::{SlowLink, waiting::eventually};
+use silhouette_harness::{SlowLink, configuration::Configuration, waiting::eventually};
 use silhouette_tests::system::recording::RecordingRelay;
 
 use super::{ENTRIES, NEVER, Provider, SERIES, address, check, client_of, comes_to_read, hash};
@@ -115,6 +116,26 @@ async fn in_an_outage_a_copy_answers_only_until_it_expires() -> Result<()> {
         return Ok(());
     }
     bail!("every list has expired too soon")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mirror_of_other_series_does_not_withdraw_a_copy() -> Result<()> {
+    let provider = Provider::start().await?;
+    let mut serving = provider.mirrors(1).await?.remove(0);
+    let configuration = Configuration::short_times().set("mirror.series", json!(["other"]));
+    let mut other = provider.cluster.mirror("other", configuration)?;
+    other.start().await?;
+    other.ready().await?;
+    comes_to_fail(&provider.reader(client_of([address(&other)]))?, Reason::RoundNotFound).await?;
+    let client = client_of([address(&other), address(&serving)]);
+    let refreshing = provider.reader(client.clone())?.deadline(OUTAGE_DEADLINE).refresh(REFRESH_INTERVAL);
+    comes_to_read(&refreshing, 1, false).await?;
+
+    serving.kill()?;
+    comes_to_fail(&provider.querying_reader(client)?.deadline(OUTAGE_DEADLINE), Reason::Unreachable).await?;
+    comes_to_read(&refreshing, 1, true).await?;
+    provider.passed();
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]

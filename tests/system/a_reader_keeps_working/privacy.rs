@@ -6,7 +6,10 @@
 use std::fmt::Debug;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use silhouette_client::{Method, Series, lists::Verdict};
+use silhouette_client::{
+    Method, Series,
+    lists::{Allowlist, KeyKind, Verdict},
+};
 use silhouette_harness::{Agent, agent, waiting::eventually};
 use silhouette_tests::system::recording::{Call, RecordingRelay};
 
@@ -95,6 +98,38 @@ async fn each_key_gets_its_own_verdict_from_the_same_requests() -> Result<()> {
     })
     .await?;
     ensure!(["GetShape", "GetHint", "Query"].iter().all(|method| has_call(&first, method)), "{first:?}");
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn urls_of_any_depth_holes_and_addresses_of_both_families_cause_the_same_requests() -> Result<()> {
+    let provider = Provider::start().await?;
+    let deep = format!("a.b.c.evil.example/{}?a&b", "x/".repeat(40));
+    // The keys are in the order of `Key::ALL`, but only the first is listed.
+    for (kind, entry, keys) in [
+        (KeyKind::Url, "evil.example", [&deep[..], "evil.example/ok", "news.example", "(not a URL)"]),
+        (KeyKind::Ip, "192.0.2.0/24", ["192.0.2.1", "192.0.2.2", "2001:db8::1", "news.example"]),
+    ] {
+        let mut allowlist = Allowlist::new(kind)?;
+        allowlist.add(keys[1].as_bytes())?;
+        let mut list = allowlist.into_builder();
+        list.add(entry.as_bytes(), b"")?;
+        let series = provider.cluster.client()?.series(SERIES);
+        series.publish_hashed(list.finish()?).sign_with(provider.key.clone()).min_keys(1).await?;
+        let calls = is_same_for_all_keys(async |key| {
+            let relay = RecordingRelay::to(provider.node()).await?;
+            let checked = provider.querying_reader(client_of([relay.endpoint()]))?.check([keys[key as usize]]).await?;
+            ensure!(
+                matches!(checked.verdicts[0], Verdict::Listed(_)) == (key == Key::Listed),
+                "{:?}",
+                checked.verdicts
+            );
+            Ok(trace(&relay.take_calls()))
+        })
+        .await?;
+        ensure!(calls.iter().filter(|(method, _)| method == "Query").count() == 1, "{kind}: {calls:?}");
+    }
     provider.passed();
     Ok(())
 }

@@ -141,6 +141,29 @@ async fn credentials_follow_redirects_only_within_their_origin() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn headers_go_only_to_their_own_source_and_a_failed_source_is_named_by_its_number() -> Result<()> {
+    let (publisher, feed, other) = (publisher().await?, Site::start(None).await?, Site::start(None).await?);
+    let first = feed.route("/first", response("200 OK", &domains(0..9)));
+    let second = other.route("/second", response("200 OK", &domains(9..19)));
+    download(&publisher, &first, &format!("--from {second} --keys domain")).await?.succeeded()?;
+    ensure!((feed.take_credentials(), other.take_credentials()) == (vec![[true; 3]], vec![[false, true, true]]));
+
+    let [missing, page, empty] =
+        [("/missing", "404 Not Found", ""), ("/page", "200 OK", ERROR_PAGE), ("/empty", "200 OK", "")]
+            .map(|(path, status, body)| feed.route(path, response(status, body)));
+    for (flags, parts) in [
+        (format!("--from {missing}"), ["source 2: cannot download", "404"]),
+        (format!("--from {second} --from {page}"), ["source 3 (http://127.0.0.1", "HTML"]),
+        (format!("--allow {empty}"), ["allowlist 1 (http://127.0.0.1", "is empty"]),
+    ] {
+        refused(&download(&publisher, &first, &format!("{flags} --keys domain")).await?, 2, &parts)?;
+    }
+    ensure!(publisher.get("roundId", "s18.example --expect=").await? == json!(["list/1"]));
+    publisher.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_failed_cut_or_oversized_download_leaves_the_old_list_in_service() -> Result<()> {
     let (publisher, feed, list) = (publisher().await?, Site::start(None).await?, domains(0..100));
     let whole = response("200 OK", &list);

@@ -102,6 +102,10 @@ async fn commands_treat_parts_as_one_list() -> Result<()> {
     let plan = publisher.publish(&hashes(0..20_000), &format!("{flags} --dry-run -o json")).await?.document()?;
     let one_in = plan["summary"]["falseHitsOneIn"].as_u64().context("there is no rate")?;
     ensure!(plan["summary"]["parts"].as_u64() > Some(1) && (1 << 27..=1 << 40).contains(&one_in), "{plan}");
+    let cost = &plan["summary"]["cost"];
+    let is_lower =
+        |figure: &str| cost["cheaperLimit"][figure].as_u64().is_some_and(|then| Some(then) < cost[figure].as_u64());
+    ensure!(is_lower("firstCheckBytes") || is_lower("memoryBytes"), "{cost}");
     let first = publisher.publish(&hashes(0..20_000), &format!("{flags} -o json")).await?;
     let (printed, first) = (first.stderr.clone(), first.document()?);
     let parts = first["hashedList"]["parts"].as_u64().context("there are no parts")?;
@@ -110,6 +114,7 @@ async fn commands_treat_parts_as_one_list() -> Result<()> {
     for line in [format!("publishing part 2 of {parts}\n"), format!("parts: {parts}; false hits: at most 1 in ")] {
         ensure!(printed.contains(&line), "{printed}");
     }
+    ensure!(printed.contains("\na check: ") && printed.contains("cluster limits max_bytes_per_round="), "{printed}");
 
     let listed = publisher.run("list").await?.stdout;
     let listed = cells(&listed);

@@ -20,8 +20,13 @@ async fn all_calls(wire: &Wire, uid: &str, digest: &[u8]) -> [Result<(), Status>
         encoding_digest: encoding_digest.clone(),
         query: vec![0; 64].into(),
         further_queries: Vec::new(),
+        further_parts: Vec::new(),
     };
-    let hint = v1::GetHintRequest { round_uid: round_uid.clone(), encoding_digest: encoding_digest.clone(), offset: 0 };
+    let hint = v1::GetHintRequest {
+        round_uid: round_uid.clone(),
+        encoding_digest: encoding_digest.clone(),
+        ..Default::default()
+    };
     let download = v1::DownloadEncodingRequest { round_uid, encoding_digest, offset: 0, ..Default::default() };
     [
         wire.retrieval.clone().query(query).await.map(|_| ()),
@@ -106,6 +111,7 @@ async fn queries_that_do_not_fit_the_encoding_are_refused() -> Result<()> {
             encoding_digest: ready_shape.encoding_digest.clone(),
             query: vec![filling; bytes as usize].into(),
             further_queries: Vec::new(),
+            further_parts: Vec::new(),
         };
         for bytes in [0, 1, expected - 1, expected + 1, 2 * expected] {
             let refusal = refused(wire.retrieval.clone().query(query(bytes, 0)).await)?;
@@ -139,6 +145,7 @@ async fn queries_that_do_not_fit_the_encoding_are_refused() -> Result<()> {
             round_uid: uid.clone(),
             encoding_digest: ready_shape.encoding_digest.clone(),
             offset: ready_shape.hint_bytes + 1,
+            further_parts: Vec::new(),
         };
         let answer = first(wire.retrieval.clone().get_hint(beyond).await).await;
         assert_refusal(&refused(answer)?, "OFFSET_OUT_OF_RANGE", Code::OutOfRange, &["offset", "totalBytes"]);

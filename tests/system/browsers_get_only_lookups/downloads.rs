@@ -158,7 +158,7 @@ async fn a_new_visitor_gets_its_hint_and_its_answer_while_stalled_downloads_hold
         "{refusal}"
     );
     let (round_uid, encoding_digest) = (shape.uid().to_string(), shape.encoding_digest().as_bytes().to_vec().into());
-    let hint = framed(&v1::GetHintRequest { round_uid, encoding_digest, offset: 0 });
+    let hint = framed(&v1::GetHintRequest { round_uid, encoding_digest, ..Default::default() });
     for (call, request) in [(GET_HINT, hint), (QUERY, query_request(&shape, 1))] {
         ensure!(visitor.call(call, &request).await?.contains(ANSWERED), "{call} is refused");
     }

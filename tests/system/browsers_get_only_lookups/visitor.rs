@@ -162,6 +162,7 @@ pub(super) fn query_request(shape: &Shape, queries: usize) -> Vec<u8> {
         round_uid: shape.uid().to_string(),
         encoding_digest: shape.encoding_digest().as_bytes().to_vec().into(),
         further_queries: vec![query.clone().into(); queries - 1],
+        further_parts: Vec::new(),
         query: query.into(),
     })
 }

@@ -78,6 +78,7 @@ async fn an_overloaded_server_refuses_a_lookup_before_its_queries_are_made() -> 
         round_uid: shape.uid().to_string(),
         encoding_digest: shape.encoding_digest().as_bytes().to_vec().into(),
         further_queries: vec![query.clone(); 7],
+        further_parts: Vec::new(),
         query,
     };
     let (busy, reader) = (mirror.wire()?, mirror.wire()?);

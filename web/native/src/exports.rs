@@ -8,13 +8,15 @@
 use std::{cell::RefCell, mem};
 
 use prost::Message as _;
-use silhouette_lists::{ChoiceStep, ChosenList, Hit, KnownList, ListChoice, Manifest, PublicKey, Verdict};
+use silhouette_lists::{ChoiceStep, ChosenList, Hit, KeyKind, KnownList, ListChoice, Manifest, PublicKey, Verdict};
 use silhouette_proto::v1::GetShapeResponse;
 
 use crate::{
     error::LookupError,
-    list::{File, List, Part},
-    lookup::Lookup,
+    files::Kind,
+    host::host_of,
+    list::{List, identity},
+    lookup::{Lookup, Queries},
     status,
 };
 
@@ -23,9 +25,10 @@ struct State {
     buffer: Vec<u8>,
     series: String,
     public_keys: Vec<PublicKey>,
+    /// The list that was chosen last, by this call or an earlier one.
+    list: Option<List>,
     keys: Vec<Vec<u8>>,
     choice: ListChoice,
-    list: Option<List>,
     /// The number of lookups in each part, including dummies.
     lookups: u64,
     lookup: Option<Lookup>,
@@ -39,7 +42,7 @@ impl State {
             Some(ChoiceStep::Ask) => "ask",
             Some(ChoiceStep::SeekSecondOpinion) => "second opinion",
             Some(ChoiceStep::Read(list)) => {
-                self.list = Some(List::read(*list)?);
+                self.list = Some(List::read(*list, self.list.take())?);
                 "read"
             }
             None => "fail",
@@ -51,13 +54,9 @@ impl State {
         self.list.as_mut().ok_or(LookupError::Order)
     }
 
-    fn part(&mut self, index: u64) -> Result<&mut Part, LookupError> {
-        let parts = &mut self.list()?.parts;
-        usize::try_from(index).ok().and_then(|index| parts.get_mut(index)).ok_or(LookupError::Order)
-    }
-
-    fn lookup(&mut self) -> Result<&mut Lookup, LookupError> {
-        self.lookup.as_mut().ok_or(LookupError::Order)
+    fn target(&mut self, index: u64) -> Result<&mut Queries, LookupError> {
+        let targets = &mut self.lookup.as_mut().ok_or(LookupError::Order)?.targets;
+        usize::try_from(index).ok().and_then(|index| targets.get_mut(index)).ok_or(LookupError::Order)
     }
 
     fn verdict(&self, index: u64) -> Option<&Verdict> {
@@ -112,6 +111,7 @@ extern "C" fn add_public_key() -> isize {
     })
 }
 
+/// The first step of a call.
 #[unsafe(no_mangle)]
 extern "C" fn add_key() -> isize {
     step(|state, key| {
@@ -133,6 +133,12 @@ extern "C" fn begin_choice(now_ms: u64) -> isize {
 #[unsafe(no_mangle)]
 extern "C" fn shape_request() -> isize {
     step(|state, _| Ok(state.choice.request().encode_to_vec()))
+}
+
+/// Uses the time until the response, if an earlier call has queried a list.
+#[unsafe(no_mangle)]
+extern "C" fn prepare_query() -> isize {
+    step(|state, _| state.list.as_mut().map_or(Ok(()), List::prepare_query).map(|()| Vec::new()))
 }
 
 #[unsafe(no_mangle)]
@@ -164,7 +170,7 @@ extern "C" fn to_remember() -> isize {
 /// Returns bytes that are equal for lists with the same files.
 #[unsafe(no_mangle)]
 extern "C" fn list_identity() -> isize {
-    step(|state, _| Ok(state.list()?.identity()))
+    step(|state, _| Ok(identity(&state.list()?.chosen)))
 }
 
 /// Fixes the number of lookups, which follows from the number of keys if `exactly` is 0. Returns the method that suits it:
@@ -178,42 +184,41 @@ extern "C" fn plan(exactly: u64) -> isize {
     })
 }
 
-/// Returns the number of the list's parts, as text. The steps from here to [`reuse_file`] take the index of one.
+/// Returns the number of the list's parts, as text.
 #[unsafe(no_mangle)]
 extern "C" fn parts() -> isize {
-    step(|state, _| Ok(state.list()?.parts.len().to_string().into()))
+    step(|state, _| Ok(state.list()?.files.parts.len().to_string().into()))
 }
 
-/// Takes the kind of file: `hint` or `encoding`.
+fn kind_of(name: &[u8]) -> Kind {
+    if name == b"hint" { Kind::Hint } else { Kind::Encoding }
+}
+
+/// Takes a kind of file: `hint` or `encoding`. Returns the number of parts that lack it, as text.
 #[unsafe(no_mangle)]
-extern "C" fn begin_file(part: u64) -> isize {
+extern "C" fn missing_files() -> isize {
+    step(|state, kind| Ok(state.list()?.files.missing(kind_of(kind)).len().to_string().into()))
+}
+
+/// Takes a kind of file. `was_checked` is 1 if the responses that follow have passed before, in a list with the same identity.
+#[unsafe(no_mangle)]
+extern "C" fn begin_files(was_checked: u64) -> isize {
     step(|state, kind| {
-        state.part(part)?.begin(if kind == b"hint" { File::Hint } else { File::Encoding });
+        state.list()?.files.begin(kind_of(kind), was_checked == 1);
         Ok(Vec::new())
     })
 }
 
-/// Returns the request for the rest of the file, or nothing if it is complete.
+/// Returns a request for what is missing, or nothing if all files are complete.
 #[unsafe(no_mangle)]
-extern "C" fn file_request(part: u64) -> isize {
-    step(|state, _| Ok(state.part(part)?.request()?.unwrap_or_default()))
+extern "C" fn files_request() -> isize {
+    step(|state, _| Ok(state.list()?.files.request()?.unwrap_or_default()))
 }
 
-/// Takes a response to that request. Returns whether the file has grown, as text.
+/// Takes a response to that request. Returns whether a file has grown, as text.
 #[unsafe(no_mangle)]
-extern "C" fn add_to_file(part: u64) -> isize {
-    step(|state, response| Ok(state.part(part)?.add(response)?.to_string().into()))
-}
-
-#[unsafe(no_mangle)]
-extern "C" fn check_file(part: u64) -> isize {
-    step(|state, _| state.part(part)?.end(false).map(|()| Vec::new()))
-}
-
-/// Replaces [`check_file`] if the same responses have passed that step before, in a list with the same identity.
-#[unsafe(no_mangle)]
-extern "C" fn reuse_file(part: u64) -> isize {
-    step(|state, _| state.part(part)?.end(true).map(|()| Vec::new()))
+extern "C" fn add_to_files() -> isize {
+    step(|state, response| Ok(state.list()?.files.add(response)?.to_string().into()))
 }
 
 /// Finds the verdicts in the encodings of all parts, in place of the steps from here to [`finish_queries`].
@@ -225,30 +230,41 @@ extern "C" fn read_download() -> isize {
     })
 }
 
-/// Returns the number of queries in all parts, as text.
+/// Returns the number of queries to each target, with blanks between. The next three steps take the index of a target.
 #[unsafe(no_mangle)]
 extern "C" fn begin_queries() -> isize {
     step(|state, _| {
-        let list = state.list.as_ref().ok_or(LookupError::Order)?;
-        let lookup = state.lookup.insert(list.query(&state.keys, state.lookups)?);
-        Ok(lookup.remaining_queries().to_string().into())
+        let list = state.list.as_mut().ok_or(LookupError::Order)?;
+        let targets = &state.lookup.insert(list.query(&state.keys, state.lookups)?).targets;
+        Ok(targets.iter().map(|queries| queries.remaining().to_string()).collect::<Vec<_>>().join(" ").into())
     })
 }
 
-/// Returns a request to send, or nothing if a request of this many bytes has room for more queries.
+/// Returns the number of requests to send, as text. It is 0 if a request of this many bytes has room for more queries.
 #[unsafe(no_mangle)]
-extern "C" fn add_query(most_bytes: u64) -> isize {
-    step(|state, _| Ok(state.lookup()?.current_part()?.add_query(most_bytes)?.unwrap_or_default()))
+extern "C" fn add_query(target: u64, most_bytes: u64) -> isize {
+    step(|state, _| Ok(state.target(target)?.add_query(most_bytes)?.to_string().into()))
 }
 
+/// Returns the next of those requests.
 #[unsafe(no_mangle)]
-extern "C" fn add_answers() -> isize {
-    step(|state, response| state.lookup()?.current_part()?.add_answers(response).map(|()| Vec::new()))
+extern "C" fn query_request(target: u64) -> isize {
+    step(|state, _| state.target(target)?.take_request())
 }
 
+/// Takes the responses in the order of their requests. Returns the number of requests to send now, as text.
 #[unsafe(no_mangle)]
-extern "C" fn open_answer() -> isize {
-    step(|state, _| state.lookup()?.open_answer().map(|()| Vec::new()))
+extern "C" fn add_answers(target: u64) -> isize {
+    step(|state, response| Ok(state.target(target)?.add_answers(response)?.to_string().into()))
+}
+
+/// Decrypts the answers to one query. All hints must have been checked.
+#[unsafe(no_mangle)]
+extern "C" fn open_answers() -> isize {
+    step(|state, _| {
+        let (list, lookup) = state.list.as_ref().zip(state.lookup.as_mut()).ok_or(LookupError::Order)?;
+        lookup.open_answers(&list.files).map(|()| Vec::new())
+    })
 }
 
 #[unsafe(no_mangle)]
@@ -311,6 +327,22 @@ extern "C" fn list_details() -> isize {
         let signed_ms = signature.map(|signature| signature.signed_ms.to_string()).unwrap_or_default();
         Ok(format!("{possibly_old}\n{verified}\n{signed_ms}\n{round_id}").into())
     })
+}
+
+/// Forgets the call's keys, secrets and verdicts. The series and its list stay for the next call.
+#[unsafe(no_mangle)]
+extern "C" fn end_call() -> isize {
+    step(|state, _| {
+        (state.keys, state.lookup, state.verdicts) = (Vec::new(), None, Vec::new());
+        state.list()?.blank = None;
+        Ok(Vec::new())
+    })
+}
+
+/// From a URL to its normal form, or to nothing. The tests compare it with that of the Rust client.
+#[unsafe(no_mangle)]
+extern "C" fn url_normal_form() -> isize {
+    step(|_, typed| Ok(KeyKind::Url.normal_form_with(typed, host_of).unwrap_or_default().into_owned()))
 }
 
 /// From the details of a refusal to its reason, or to nothing.

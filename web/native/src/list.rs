@@ -1,15 +1,16 @@
-//! The list that a call has chosen, and the files with which it is read: a hint or an encoding for each part.
+//! The list that a call has chosen, and how the call reads it.
 
 use prost::Message as _;
-use silhouette_lists::{ChosenList, Search, Verdict};
-use silhouette_lookup::{Assembly, Description, Inconsistency, pad_keys};
-use silhouette_pir::{Client, Method, choose_method, okvs::Encoding};
-use silhouette_proto::v1::{DownloadEncodingRequest, DownloadEncodingResponse, Downloads, GetHintResponse, Shape};
+use silhouette_lists::{ChosenList, Manifest, Search, Verdict};
+use silhouette_lookup::{Description, Inconsistency, QueryTarget, pad_keys};
+use silhouette_pir::{BlankQuery, Encryptor, Method, choose_method_for_rounds};
+use silhouette_proto::v1::{Downloads, Shape};
 
 use crate::{
     error::LookupError,
+    files::{Files, Kind},
     host::host_of,
-    lookup::{Lookup, Queries, Target},
+    lookup::{Lookup, Queries, Question},
 };
 
 /// The most queries that a server may demand for one key. Otherwise it could make a visitor upload gigabytes.
@@ -24,14 +25,21 @@ type PartKeys = Vec<Vec<Vec<u8>>>;
 /// The list to read. One that is not hashed has a single part.
 pub(crate) struct List {
     pub(crate) chosen: ChosenList,
-    pub(crate) parts: Vec<Part>,
+    pub(crate) files: Files,
     /// That of the last part, which decides the padding in all.
     description: Description,
+    /// The parts that answer the same queries, with what makes those. It is empty until the list is queried.
+    targets: Vec<(QueryTarget, Encryptor)>,
+    /// The current call's first query to the first target, if it was prepared in advance.
+    pub(crate) blank: Option<BlankQuery>,
 }
 
 impl List {
-    /// Checks the descriptions of the list that was chosen.
-    pub(crate) fn read(chosen: ChosenList) -> Result<Self, LookupError> {
+    /// Checks the descriptions of the list that was chosen. If they are those of the earlier list, it takes over its files.
+    pub(crate) fn read(chosen: ChosenList, earlier: Option<Self>) -> Result<Self, LookupError> {
+        if let Some(earlier) = earlier.filter(|earlier| identity(&earlier.chosen) == identity(&chosen)) {
+            return Ok(Self { chosen, ..earlier });
+        }
         let description = Description::from_wire(&chosen.shape)?;
         let lookups = description.expected_lookups;
         if lookups > MAX_EXPECTED_LOOKUPS {
@@ -41,14 +49,8 @@ impl List {
             );
             return Err(Inconsistency::new("the round's description", problem).into());
         }
-        let parts = chosen.shapes.iter().map(Part::read).collect::<Result<_, _>>()?;
-        Ok(Self { chosen, parts, description })
-    }
-
-    /// Bytes that are equal if two lists have the same files. Servers may differ in whether they allow downloads.
-    pub(crate) fn identity(&self) -> Vec<u8> {
-        let encode = |shape: &Shape| Shape { downloads: 0, ..shape.clone() }.encode_length_delimited_to_vec();
-        self.chosen.shapes.iter().flat_map(encode).collect()
+        let files = Files::new(chosen.shapes.iter().map(Description::from_wire).collect::<Result<_, _>>()?);
+        Ok(Self { chosen, files, description, targets: Vec::new(), blank: None })
     }
 
     /// The number of lookups in each part: `exactly` this many, or else the number of keys with the round's own padding.
@@ -59,109 +61,67 @@ impl List {
     /// Whether a download is allowed, is small enough, and takes fewer bytes than this many lookups.
     pub(crate) fn is_worth_downloading(&self, lookups: u64) -> bool {
         let is_allowed = self.chosen.shape.downloads() == Downloads::Allowed;
-        let plans = || self.parts.iter().map(|part| &part.description.plan);
-        plans().fold(0, |sum, plan| plan.encoding_bytes().saturating_add(sum)) <= MAX_DOWNLOAD_BYTES
-            && plans().all(|plan| choose_method(plan, lookups, is_allowed) == Method::Download)
+        let bytes = self.files.parts.iter().fold(0, |sum, part| part.plan.encoding_bytes().saturating_add(sum));
+        let method = |parts: &[Description]| choose_method_for_rounds(&parts[0].plan, parts.len(), lookups, is_allowed);
+        bytes <= MAX_DOWNLOAD_BYTES && self.parts_by_target().all(|parts| method(parts) == Method::Download)
     }
 
-    /// Begins to query for keys as they were typed. Every part must have its hint.
-    pub(crate) fn query(&self, keys: &[Vec<u8>], lookups: u64) -> Result<Lookup, LookupError> {
-        let (target, part_keys) = self.target(keys, lookups)?;
-        let queries = |(part, keys): (&Part, _)| {
-            part.reader.clone().map(|reader| Queries::new(&part.description, reader, keys)).ok_or(LookupError::Order)
-        };
-        Ok(Lookup { target, parts: self.parts.iter().zip(part_keys).map(queries).collect::<Result<_, _>>()? })
+    /// Does the work for a query that does not depend on its key, if the list has been queried before.
+    pub(crate) fn prepare_query(&mut self) -> Result<(), LookupError> {
+        self.blank = self.targets.first().map(|(_, encryptor)| encryptor.prepare()).transpose()?;
+        Ok(())
+    }
+
+    /// Begins to query for keys as they were typed. No part needs its hint yet.
+    pub(crate) fn query(&mut self, keys: &[Vec<u8>], lookups: u64) -> Result<Lookup, LookupError> {
+        if self.targets.is_empty() {
+            self.targets = self.parts_by_target().map(target_of).collect::<Result<_, _>>()?;
+        }
+        // Parts that share queries have the same keys, so those of the first serve for all.
+        let (question, part_keys) = self.question(keys, lookups)?;
+        let queries = |((target, encryptor), keys)| Queries::new(target, encryptor, self.blank.take(), keys);
+        Ok(Lookup { question, targets: self.targets.iter().cloned().zip(part_keys).map(queries).collect() })
     }
 
     /// Returns the verdicts of keys as they were typed. Every part must have its encoding.
     pub(crate) fn read_download(&self, keys: &[Vec<u8>], lookups: u64) -> Result<Vec<Verdict>, LookupError> {
-        let (target, part_keys) = self.target(keys, lookups)?;
-        let values = |(part, keys): (&Part, Vec<Vec<u8>>)| {
-            part.encoding.as_ref().map(|encoding| encoding.get_all(&keys)).ok_or(LookupError::Order)
-        };
-        target.verdicts(self.parts.iter().zip(part_keys).map(values).collect::<Result<_, _>>()?)
+        if !self.files.missing(Kind::Encoding).is_empty() {
+            return Err(LookupError::Order);
+        }
+        let (question, part_keys) = self.question(keys, lookups)?;
+        let values = self.files.encodings.iter().zip(part_keys).map(|(encoding, keys)| encoding.get_all(&keys));
+        question.verdicts(values.collect())
     }
 
-    fn target(&self, keys: &[Vec<u8>], lookups: u64) -> Result<(Target, PartKeys), LookupError> {
+    /// All parts together if they share queries, and otherwise each alone.
+    fn parts_by_target(&self) -> impl Iterator<Item = &[Description]> {
+        self.files.parts.chunks(if shares_queries(&self.chosen) { self.files.parts.len() } else { 1 })
+    }
+
+    fn question(&self, keys: &[Vec<u8>], lookups: u64) -> Result<(Question, PartKeys), LookupError> {
         let Some(manifest) = &self.chosen.manifest else {
             let padded = pad_keys(keys.to_vec(), lookups).map_err(|_| LookupError::Randomness)?;
-            return Ok((Target::Keys(keys.to_vec()), vec![padded]));
+            return Ok((Question::Keys(keys.to_vec()), vec![padded]));
         };
         let normal_forms = keys.iter().map(|key| manifest.key_kind().normal_form_with(key, host_of)).collect();
         let search = Search::new(manifest, normal_forms, lookups).map_err(|_| LookupError::Randomness)?;
         let bucket_keys = search.bucket_keys();
-        Ok((Target::Buckets(search), bucket_keys))
+        Ok((Question::Buckets(search), bucket_keys))
     }
 }
 
-/// A kind of file that servers stream.
-#[derive(Clone, Copy)]
-pub(crate) enum File {
-    Hint,
-    Encoding,
+/// Bytes that are equal if two lists have the same files, and are queried alike. Servers may differ in whether they allow
+/// downloads.
+pub(crate) fn identity(list: &ChosenList) -> Vec<u8> {
+    let encode = |shape: &Shape| Shape { downloads: 0, ..shape.clone() }.encode_length_delimited_to_vec();
+    list.shapes.iter().flat_map(encode).chain([shares_queries(list).into()]).collect()
 }
 
-/// A round of the list, with those of its files that have passed their check.
-pub(crate) struct Part {
-    description: Description,
-    /// The file that is being put together.
-    unfinished: Option<(File, Assembly)>,
-    reader: Option<Client>,
-    encoding: Option<Encoding>,
+fn shares_queries(list: &ChosenList) -> bool {
+    list.manifest.as_ref().is_some_and(Manifest::shares_queries)
 }
 
-impl Part {
-    fn read(shape: &Shape) -> Result<Self, Inconsistency> {
-        Ok(Self { description: Description::from_wire(shape)?, unfinished: None, reader: None, encoding: None })
-    }
-
-    /// Begins a file, in place of any that is unfinished.
-    pub(crate) fn begin(&mut self, file: File) {
-        let plan = &self.description.plan;
-        let assembly = match file {
-            File::Hint => Assembly::new("the hint", plan.hint_bytes()),
-            File::Encoding => Assembly::new("the encoding", plan.encoding_bytes()),
-        };
-        self.unfinished = Some((file, assembly));
-    }
-
-    /// The request for the rest of the file, unless it is complete.
-    pub(crate) fn request(&self) -> Result<Option<Vec<u8>>, LookupError> {
-        let (file, assembly) = self.unfinished.as_ref().ok_or(LookupError::Order)?;
-        let (description, offset) = (&self.description, assembly.received());
-        let request = match file {
-            File::Hint => description.hint_request(offset).encode_to_vec(),
-            File::Encoding => {
-                let (round_uid, encoding_digest) =
-                    (description.round_uid(), description.encoding_digest.to_vec().into());
-                DownloadEncodingRequest { round_uid, encoding_digest, offset, wait: false }.encode_to_vec()
-            }
-        };
-        Ok((!assembly.is_complete()).then_some(request))
-    }
-
-    /// Appends the bytes of a response to the file. Returns whether it had any.
-    pub(crate) fn add(&mut self, response: &[u8]) -> Result<bool, LookupError> {
-        let (file, assembly) = self.unfinished.as_mut().ok_or(LookupError::Order)?;
-        let (bytes, total_bytes) = match file {
-            File::Hint => GetHintResponse::decode(response).map(|piece| (piece.part, piece.total_bytes)),
-            File::Encoding => DownloadEncodingResponse::decode(response).map(|piece| (piece.part, piece.total_bytes)),
-        }?;
-        Ok(assembly.add(&bytes, total_bytes)?)
-    }
-
-    /// Checks the file against the description. If an earlier call has checked the same bytes, an encoding is not hashed
-    /// again, which would take longer than a query.
-    pub(crate) fn end(&mut self, was_checked: bool) -> Result<(), LookupError> {
-        let (file, assembly) = self.unfinished.take().ok_or(LookupError::Order)?;
-        let bytes = assembly.into_bytes();
-        match file {
-            File::Hint => self.reader = Some(self.description.read_hint(&bytes)?),
-            File::Encoding if was_checked => {
-                self.encoding = Some(Encoding::from_vec(bytes).map_err(|_| LookupError::Order)?);
-            }
-            File::Encoding => self.encoding = Some(self.description.read_encoding(&bytes)?),
-        }
-        Ok(())
-    }
+fn target_of(parts: &[Description]) -> Result<(QueryTarget, Encryptor), LookupError> {
+    let target = QueryTarget::new(parts.to_vec()).ok_or(LookupError::Order)?;
+    Ok((target, Encryptor::new(parts[0].plan, parts[0].parameters)?))
 }

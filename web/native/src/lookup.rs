@@ -4,23 +4,26 @@ use std::{collections::VecDeque, mem};
 
 use prost::{Message as _, bytes::Bytes};
 use silhouette_lists::{Hit, Search, Verdict};
-use silhouette_lookup::Description;
-use silhouette_pir::{Client, PendingAnswer};
-use silhouette_proto::v1::QueryResponse;
+use silhouette_lookup::QueryTarget;
+use silhouette_pir::{BlankQuery, Decryptor, Encryptor, QuerySecret};
+use silhouette_proto::v1::{QueryRequest, QueryResponse};
 
-use crate::error::LookupError;
+use crate::{
+    error::LookupError,
+    files::{Files, Kind},
+};
 
 /// The value of each key that was looked up in a part.
 pub(crate) type Values = Vec<Option<Vec<u8>>>;
 
 /// What a lookup asks for, besides dummies.
-pub(crate) enum Target {
+pub(crate) enum Question {
     /// The keys themselves, in a list that is not hashed.
     Keys(Vec<Vec<u8>>),
     Buckets(Search),
 }
 
-impl Target {
+impl Question {
     /// Returns the verdict of each key, from the values of each part.
     pub(crate) fn verdicts(self, parts: Vec<Values>) -> Result<Vec<Verdict>, LookupError> {
         match self {
@@ -35,90 +38,126 @@ impl Target {
     }
 }
 
-/// The queries of a call, in one part after another. Each step handles one query, so that the page can run in between.
+/// The queries of a call. Each step handles one query, so that the page can run in between.
 pub(crate) struct Lookup {
-    pub(crate) target: Target,
-    pub(crate) parts: Vec<Queries>,
+    pub(crate) question: Question,
+    /// One for all parts if they share queries, and otherwise one for each.
+    pub(crate) targets: Vec<Queries>,
 }
 
 impl Lookup {
-    /// The number of queries that are still to be made, in all parts.
-    pub(crate) fn remaining_queries(&self) -> usize {
-        self.parts.iter().map(|part| part.unasked_keys.len()).sum()
-    }
-
-    /// The first part that lacks an answer.
-    pub(crate) fn current_part(&mut self) -> Result<&mut Queries, LookupError> {
-        self.parts.iter_mut().find(|part| !part.is_answered()).ok_or(LookupError::Order)
-    }
-
-    /// Decrypts the next answer, whether it is that of a key or of a dummy. All parts must have answered.
-    pub(crate) fn open_answer(&mut self) -> Result<(), LookupError> {
-        if !self.parts.iter().all(Queries::is_answered) {
+    /// Decrypts the answers to the next query, whether it is that of a key or of a dummy. All parts must have answered.
+    pub(crate) fn open_answers(&mut self, files: &Files) -> Result<(), LookupError> {
+        if !self.targets.iter().all(Queries::is_answered) || !files.missing(Kind::Hint).is_empty() {
             return Err(LookupError::Order);
         }
-        self.parts.iter_mut().find(|part| !part.pending.is_empty()).ok_or(LookupError::Order)?.open_answer()
+        let mut targets = self.targets.iter_mut().enumerate();
+        let (index, queries) = targets.find(|(_, queries)| !queries.secrets.is_empty()).ok_or(LookupError::Order)?;
+        // A target's index is also that of its first part.
+        queries.open_answers(&files.decryptors[index..])
     }
 
     /// Returns the verdict of each key.
     pub(crate) fn finish(self) -> Result<Vec<Verdict>, LookupError> {
-        if self.parts.iter().any(|part| !part.unasked_keys.is_empty() || !part.pending.is_empty()) {
+        if self.targets.iter().any(|queries| !queries.unasked_keys.is_empty() || !queries.secrets.is_empty()) {
             return Err(LookupError::Order);
         }
-        self.target.verdicts(self.parts.into_iter().map(|part| part.values).collect())
+        self.question.verdicts(self.targets.into_iter().flat_map(|queries| queries.values).collect())
     }
 }
 
-/// The queries in one part: for the keys of a call, and for the dummies that follow them.
+/// The queries that the same parts answer: for the keys of a call, and for the dummies that follow them.
 pub(crate) struct Queries {
-    description: Description,
-    reader: Client,
+    target: QueryTarget,
+    encryptor: Encryptor,
+    /// The first query, if it was prepared in advance.
+    blank: Option<BlankQuery>,
     unasked_keys: VecDeque<Vec<u8>>,
-    unsent: Vec<Bytes>,
-    /// One for each query that has been made, until its answer is decrypted.
-    pending: VecDeque<PendingAnswer>,
-    answers: VecDeque<Bytes>,
-    values: Values,
+    /// The queries of the request that is being filled or answered.
+    batch: Vec<Bytes>,
+    unsent: VecDeque<QueryRequest>,
+    /// The responses about that batch, and how many it takes. A server of 0.5 needs a request for each part.
+    responses: Vec<QueryResponse>,
+    needed_responses: usize,
+    /// One for each query that has been made, until its answers are decrypted.
+    secrets: VecDeque<QuerySecret>,
+    /// For each query, the answer of each part.
+    answers: VecDeque<Vec<Bytes>>,
+    values: Vec<Values>,
 }
 
 impl Queries {
-    pub(crate) fn new(description: &Description, reader: Client, keys: Vec<Vec<u8>>) -> Self {
+    pub(crate) fn new(
+        target: QueryTarget,
+        encryptor: Encryptor,
+        blank: Option<BlankQuery>,
+        keys: Vec<Vec<u8>>,
+    ) -> Self {
         Self {
-            description: *description,
-            reader,
+            values: vec![Vec::new(); target.rounds().len()],
+            target,
+            encryptor,
+            blank,
             unasked_keys: keys.into(),
-            unsent: Vec::new(),
-            pending: VecDeque::new(),
+            batch: Vec::new(),
+            unsent: VecDeque::new(),
+            responses: Vec::new(),
+            needed_responses: 0,
+            secrets: VecDeque::new(),
             answers: VecDeque::new(),
-            values: Vec::new(),
         }
     }
 
-    /// Makes the next query. Returns a request if this query is the part's last, or if another would not fit into a call or
-    /// into `most_bytes`.
-    pub(crate) fn add_query(&mut self, most_bytes: u64) -> Result<Option<Vec<u8>>, LookupError> {
-        let (query, pending) = self.reader.query(&self.unasked_keys.pop_front().ok_or(LookupError::Order)?)?;
-        self.unsent.push(query.into());
-        self.pending.push_back(pending);
-        let is_full = self.unsent.len() == self.description.queries_per_call()
-            || (self.unsent.len() as u64 + 1) * self.description.plan.query_bytes() > most_bytes;
-        let queries = (is_full || self.unasked_keys.is_empty()).then(|| mem::take(&mut self.unsent));
-        Ok(queries.map(|queries| self.description.query_request(&queries).encode_to_vec()))
+    /// The number of queries that are still to be made.
+    pub(crate) fn remaining(&self) -> usize {
+        self.unasked_keys.len()
     }
 
-    pub(crate) fn add_answers(&mut self, response: &[u8]) -> Result<(), LookupError> {
-        let unanswered = self.pending.len() - self.answers.len();
-        self.answers.extend(self.description.read_answers(QueryResponse::decode(response)?, unanswered)?);
-        Ok(())
+    /// Makes the next query, and returns the number of requests to send: one if this query is the last, or if another would not
+    /// fit into a call or into `most_bytes`.
+    pub(crate) fn add_query(&mut self, most_bytes: u64) -> Result<usize, LookupError> {
+        let key = self.unasked_keys.pop_front().ok_or(LookupError::Order)?;
+        let (query, secret) = self.blank.take().map_or_else(|| self.encryptor.prepare(), Ok)?.query(&key);
+        let bytes_with_another = (self.batch.len() as u64 + 2) * query.len() as u64;
+        self.batch.push(query.into());
+        self.secrets.push_back(secret);
+        let is_full = self.batch.len() == self.target.queries_per_call() || bytes_with_another > most_bytes;
+        if is_full || self.unasked_keys.is_empty() {
+            self.unsent.push_back(self.target.request(&self.batch));
+        }
+        Ok(self.unsent.len())
+    }
+
+    pub(crate) fn take_request(&mut self) -> Result<Vec<u8>, LookupError> {
+        Ok(self.unsent.pop_front().ok_or(LookupError::Order)?.encode_to_vec())
+    }
+
+    /// Takes the responses in the order of their requests. Returns the number of further requests that this batch needs.
+    pub(crate) fn add_answers(&mut self, response: &[u8]) -> Result<usize, LookupError> {
+        let response = QueryResponse::decode(response)?;
+        if self.responses.is_empty() {
+            self.unsent = self.target.remaining_requests(&self.batch, &response).into();
+            self.needed_responses = 1 + self.unsent.len();
+        }
+        self.responses.push(response);
+        if self.responses.len() == self.needed_responses {
+            let mut first = self.responses.remove(0);
+            QueryTarget::merge(&mut first, mem::take(&mut self.responses));
+            self.answers.extend(self.target.read_answers(first, mem::take(&mut self.batch).len())?);
+        }
+        Ok(self.unsent.len())
     }
 
     fn is_answered(&self) -> bool {
-        self.unasked_keys.is_empty() && self.answers.len() == self.pending.len()
+        self.unasked_keys.is_empty() && self.answers.len() == self.secrets.len()
     }
 
-    fn open_answer(&mut self) -> Result<(), LookupError> {
-        let (pending, answer) = self.pending.pop_front().zip(self.answers.pop_front()).ok_or(LookupError::Order)?;
-        self.values.push(pending.open(&answer)?);
+    fn open_answers(&mut self, decryptors: &[Decryptor]) -> Result<(), LookupError> {
+        let (secret, answers) = self.secrets.pop_front().zip(self.answers.pop_front()).ok_or(LookupError::Order)?;
+        let answers: Vec<_> = decryptors.iter().zip(answers.iter().map(Bytes::as_ref)).collect();
+        for (values, value) in self.values.iter_mut().zip(secret.open_each(&answers)?) {
+            values.push(value);
+        }
         Ok(())
     }
 }

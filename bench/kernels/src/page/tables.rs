@@ -66,43 +66,68 @@ pub(super) fn cases(rows: &[&Row], titles: &[&str]) -> String {
     table(titles, rows.iter().filter_map(cells))
 }
 
+/// The prices of a large cloud, in dollars.
+const PER_CORE_HOUR: f64 = 0.04;
+const PER_GIGABYTE_SENT: f64 = 0.09;
+/// A filter with this many bytes per key has about as few false hits as fingerprints of five bytes.
+const FILTER_BYTES_PER_KEY: f64 = 4.0;
+
+// The titles of the tables by the size of a list. Most are measures of rows, and `sizing` computes the others.
+pub(super) const TRAFFIC: &[&str] = &[
+    "keys",
+    "parts",
+    "size of a part",
+    "first lookup, sent",
+    "first lookup, received",
+    "further lookup, sent",
+    "further lookup, received",
+];
+pub(super) const MACHINES: &[&str] = &[
+    "keys",
+    "lookups per second and core",
+    "memory to serve",
+    "node's peak memory",
+    "node's disk",
+    "time to publish",
+    "publisher's peak memory",
+    "publisher's disk",
+];
+pub(super) const DOLLARS: &[&str] = &["keys", "processors", "traffic of first lookups", "traffic of further lookups"];
+pub(super) const DOWNLOADS: &[&str] =
+    &["keys", "download", "download is cheaper from", "filter", "filter is cheaper from"];
+
 /// A line for each size of a list, from rows that are named `N keys: MEASURE`.
-pub(super) fn sizing(rows: &[&Row]) -> String {
-    const TITLES: [&str; 12] = [
-        "keys",
-        "first lookup",
-        "further lookup",
-        "download",
-        "download is cheaper from",
-        "lookups per second and core",
-        "memory to serve",
-        "node's peak memory",
-        "node's disk",
-        "time to publish",
-        "publisher's peak memory",
-        "publisher's disk",
-    ];
+pub(super) fn sizing(rows: &[&Row], titles: &[&str]) -> String {
     let size = |row: &&Row| row.name.split_once(" keys: ")?.0.replace(',', "").parse::<u64>().ok();
     let mut sizes: Vec<_> = rows.iter().filter_map(size).collect();
     sizes.sort_unstable();
     sizes.dedup();
     let cells = |keys: u64| {
-        let keys = grouped(keys as f64);
+        let (filter_kilobytes, keys) = (FILTER_BYTES_PER_KEY * keys as f64 / 1e3, grouped(keys as f64));
         let find = |measure: &str| rows.iter().find(|row| row.name == format!("{keys} keys: {measure}"));
-        let figure = |measure| find(measure)?.ours;
-        let break_even = || {
-            let further = (figure("download")? - figure("first lookup")?) / figure("further lookup")?;
+        let figure = |measure: &str| find(measure)?.ours;
+        let break_even = |kilobytes: f64| {
+            let further = (kilobytes - figure("first lookup")?) / figure("further lookup")?;
             let lookups = further.max(0.0).ceil() + 1.0;
             Some(if lookups > 1.0 { format!("{} lookups", rounded_count(lookups)) } else { "1 lookup".to_owned() })
         };
-        let cell = |title| match title {
+        let dollars = |dollars: f64| format!("${}", two_digits(dollars));
+        // A million times a kilobyte is a gigabyte.
+        let traffic = |measure: &str| Some(dollars(figure(measure)? * PER_GIGABYTE_SENT));
+        let cell = |title: &&str| match *title {
             "keys" => Some(keys.clone()),
-            "download is cheaper from" => break_even(),
+            "parts" => figure("parts").map(rounded_count),
+            "download is cheaper from" => break_even(figure("download")?),
+            "filter" => Some(with_unit(Some(filter_kilobytes), "KB")),
+            "filter is cheaper from" => break_even(filter_kilobytes),
+            "processors" => Some(dollars(1e6 / figure("lookups per second and core")? / 3_600.0 * PER_CORE_HOUR)),
+            "traffic of first lookups" => traffic("first lookup, received"),
+            "traffic of further lookups" => traffic("further lookup, received"),
             measure => find(measure).map(|row| ours(row)),
         };
-        TITLES.map(cell).map(Option::unwrap_or_default).to_vec()
+        titles.iter().map(cell).map(Option::unwrap_or_default).collect()
     };
-    table(&TITLES, sizes.into_iter().map(cells))
+    table(titles, sizes.into_iter().map(cells))
 }
 
 fn rounded_count(count: f64) -> String {

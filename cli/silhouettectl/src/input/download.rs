@@ -117,12 +117,9 @@ fn advice(status: StatusCode, is_redirected: bool) -> &'static str {
     }
 }
 
-/// The flags for `--from URL`.
+/// The flags that apply to every download.
 #[derive(Debug, Args)]
 pub(crate) struct Download {
-    /// File with headers for the request, one `Name: value` per line; they are sent only to the URL's own origin
-    #[arg(long, value_name = "FILE", help_heading = HEADING)]
-    http_header_file: Option<PathBuf>,
     /// Refuse a download that is larger than this, before or after gzip [default: 1GiB]
     #[arg(long, value_name = "SIZE", value_parser = parse_memory, help_heading = HEADING)]
     max_download_size: Option<u64>,
@@ -134,18 +131,19 @@ pub(crate) struct Download {
 impl Download {
     /// Whether any of the flags was given.
     pub(crate) const fn is_configured(&self) -> bool {
-        self.http_header_file.is_some() || self.max_download_size.is_some() || self.time_limit.is_some()
+        self.max_download_size.is_some() || self.time_limit.is_some()
     }
 
     /// Requests the file. `max_silence` is `--timeout`.
     pub(crate) async fn start(
         &self,
         url: &SecretUrl,
+        header_file: Option<&Path>,
         terminal: Terminal,
         max_silence: Option<Duration>,
     ) -> Result<(Body, Secrets), DownloadError> {
         let url = url.0.as_ref().ok_or(DownloadError::InvalidUrl)?;
-        let headers = match &self.http_header_file {
+        let headers = match header_file {
             Some(path) => read_headers(path).await?,
             None => HeaderMap::new(),
         };

@@ -26,6 +26,11 @@ impl SecretUrl {
         (url.is_some() || text.contains("://")).then_some(Self(url))
     }
 
+    /// The URL without the parts in which credentials may change from day to day. Its path may still have some.
+    pub(super) fn identity(&self) -> String {
+        self.0.as_ref().map(|url| origin(url) + url.path()).unwrap_or_default()
+    }
+
     /// The path, whose end may imply a format.
     pub(super) fn path(&self) -> Option<&Path> {
         self.0.as_ref().map(|url| Path::new(url.path()))
@@ -69,6 +74,11 @@ impl Secrets {
             secrets.add(value.as_bytes(), false);
         }
         secrets
+    }
+
+    /// Adds those of another download.
+    pub(crate) fn extend(&mut self, other: Self) {
+        self.0.extend(other.0);
     }
 
     pub(super) fn add_url(&mut self, url: &Url) {

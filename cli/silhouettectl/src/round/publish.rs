@@ -36,8 +36,11 @@ pub(crate) struct Publish {
     /// Name of the worker. Each worker publishes once per round; repeating the same content changes nothing
     #[arg(long, value_name = "NAME")]
     worker: String,
+    /// File with the keys and values; `-` reads standard input
+    #[arg(long, value_name = "FILE")]
+    from: Source,
     #[command(flatten)]
-    input: Input,
+    format: PairFormat,
     /// Type of the values: how their text is converted to bytes [default: the round's type, or else text]
     #[arg(long, value_name = "TYPE", value_enum)]
     value_type: Option<ValueType>,
@@ -45,12 +48,9 @@ pub(crate) struct Publish {
     dry: DryRun,
 }
 
-/// The flags that say where pairs come from.
+/// The flags that say how a file has its pairs.
 #[derive(Debug, Args)]
-pub(crate) struct Input {
-    /// File with the keys and values; `-` reads standard input
-    #[arg(long, value_name = "FILE")]
-    pub(crate) from: Source,
+pub(crate) struct PairFormat {
     #[command(flatten)]
     pub(crate) layout: Layout,
     /// Expected number of pairs, to detect truncated input: nothing is published if the number differs, or if the last
@@ -59,22 +59,16 @@ pub(crate) struct Input {
     pub(crate) pairs: Option<usize>,
 }
 
-impl Input {
-    /// Reads the whole content, unless the flags contradict each other.
-    pub(crate) async fn read(&self) -> Result<Vec<u8>, Failure> {
-        self.check_flags()?;
-        Ok(self.from.read().await?)
-    }
-
-    /// Fails if the flags contradict each other.
-    pub(crate) fn check_flags(&self) -> Result<(), Failure> {
-        self.layout.contradiction(Some(&self.from)).map_or(Ok(()), |why| Err(Failure::Usage(why.to_owned())))
+impl PairFormat {
+    /// Fails if the flags contradict each other, or the name of the file.
+    pub(crate) fn check_flags(&self, from: &Source) -> Result<(), Failure> {
+        self.layout.contradiction(Some(from)).map_or(Ok(()), |why| Err(Failure::Usage(why.to_owned())))
     }
 
     /// Fails if `--pairs` shows that the input may be truncated.
-    pub(crate) fn check_complete(&self, publication: &Publication) -> Result<(), Failure> {
+    pub(crate) fn check_complete(&self, from: &Source, publication: &Publication) -> Result<(), Failure> {
         match self.pairs.and_then(|expected| incomplete(publication, expected)) {
-            Some(why) => Err(Failure::Usage(format!("{}: {why}; nothing was published", self.from))),
+            Some(why) => Err(Failure::Usage(format!("{from}: {why}; nothing was published"))),
             None => Ok(()),
         }
     }
@@ -95,7 +89,9 @@ struct PublicationDocument {
 impl Publish {
     /// Publishes the pairs. An upload that an election interrupts is resumed, not restarted.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let (content, Input { from, layout, .. }) = (self.input.read().await?, &self.input);
+        let (from, layout) = (&self.from, &self.format.layout);
+        self.format.check_flags(from)?;
+        let content = from.read().await?;
         // Mistakes are reported without waiting for a node, unless the round's type may make them valid.
         let assumed = self.value_type.unwrap_or_default();
         let attempt = match from.publication_or_keys(&content, *layout, assumed) {
@@ -117,7 +113,7 @@ impl Publish {
         drop(content);
         session.terminal.warn(&publication.warnings);
         session.terminal.report_step(publication.summary());
-        self.input.check_complete(&publication)?;
+        self.format.check_complete(from, &publication)?;
         let done = round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
         if self.dry.dry_run {
             let key_limit = key_limit(&client).await;

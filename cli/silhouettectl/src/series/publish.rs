@@ -1,22 +1,29 @@
 //! `silhouettectl series publish`: replaces the list of a series.
 
+mod cost;
 mod hashed;
 mod reading;
+mod sources;
+mod summary;
 
 use std::{io, path::PathBuf, time::Duration};
 
-use clap::{Args, builder::ArgPredicate};
+use clap::Args;
 use futures::{FutureExt as _, future::try_join};
 use serde::Serialize;
 use silhouette_client::{Baseline, Client, Pruning, PublishedList, RoundSpec, Series};
 
-use self::hashed::{Hashing, SummaryDocument};
+use self::{
+    hashed::Hashing,
+    sources::{ListSource, Sources},
+    summary::SummaryDocument,
+};
 use super::{ChangeDocument, ids, object};
 use crate::{
     failure::{Exit, Failure},
     input::{Body, Download, InputError, Secrets, Source},
     output::DryRun,
-    round::{hashed_list::HashedListDocument, publish::Input, start::retention, view::SpecDocument},
+    round::{hashed_list::HashedListDocument, publish::PairFormat, start::retention, view::SpecDocument},
     session::Session,
     terminal::Bar,
     value_type::ValueType,
@@ -31,7 +38,9 @@ Examples:
     --sign-with blocklist.key --public-key \"$KEY\"
   silhouettectl series publish blocklist --keys domain \\
     --from https://feeds.example/hosts.txt --http-header-file token.txt
-  silhouettectl series publish urls --keys text --from feed.csv --column url
+  silhouettectl series publish phishing --keys url --allow allow.txt \\
+    --from feed.csv --column url --from https://feeds.example/urls.txt
+  silhouettectl series publish networks --keys ip --from drop.txt
   silhouettectl series publish breached --keys hex --column 1 \\
     --from hashes.txt --fingerprint-bytes 5 --dry-run
   silhouettectl series publish prices --from prices.csv --value-type f64",
@@ -39,6 +48,7 @@ Examples:
 With --keys, the list is hashed: files are read as they are published, readers
 find keys as people type them, and the list can be signed. A file that is empty,
 mostly invalid or less than half as long as the list in service is refused.
+Each of several sources is checked alone; if one fails, nothing is published.
 A series is hashed from its first list, or never, and inherits no option.
 The file is read once. The hashes of a long list wait in TMPDIR, at 16 bytes per
 key, and a list that exceeds one round is published in parts.
@@ -49,13 +59,7 @@ compared byte for byte. Clients of Silhouette 0.4 read only such lists.
 The command waits until the new list is in service, and keeps one spare list for
 a rollback: with --keys the last one with other entries, otherwise the previous
 one. It fails if another list has gone into service since it began.
-If it is interrupted during the upload, readers keep the previous list.",
-    mut_arg("from", |from| from.value_name("FILE|URL").help("File or http(s) URL with the list; `-` reads standard input")),
-    // `run` replaces this default with the URL.
-    mut_arg("from", |from| from
-        .required(false)
-        .required_unless_present("from_url_file")
-        .default_value_if("from_url_file", ArgPredicate::IsPresent, "-"))
+If it is interrupted during the upload, readers keep the previous list."
 )]
 pub(crate) struct Publish {
     /// Name of the series: letters, digits, `-`, `_`, `.` and `/`
@@ -63,10 +67,9 @@ pub(crate) struct Publish {
     #[command(flatten)]
     hashing: Hashing,
     #[command(flatten)]
-    input: Input,
-    /// File with the URL of the list, in place of --from; keeps a key in that URL out of the arguments
-    #[arg(long, value_name = "FILE", conflicts_with = "from")]
-    from_url_file: Option<Source>,
+    sources: Sources,
+    #[command(flatten)]
+    format: PairFormat,
     /// For schedulers: also write the warnings and the error to this file, and exit with code 7 if an immediate retry would not help
     #[arg(long, value_name = "FILE", env = "SILHOUETTECTL_JOB_REPORT", hide_env_values = true)]
     pub(crate) job_report: Option<PathBuf>,
@@ -114,40 +117,54 @@ struct ListDocument<'a> {
 
 impl Publish {
     pub(super) async fn run(mut self, session: &Session) -> Result<Exit, Failure> {
-        if let Some(file) = &self.from_url_file {
-            self.input.from = Source::Url(file.read_url().await?);
-        }
+        self.sources.read_url_files().await?;
+        self.check_download_flags()?;
         match self.hashing.keys {
             Some(kind) => self.publish_hashed(session, kind).await,
             None => self.publish_pairs(session).await,
         }
     }
 
-    /// Begins the download, if the file is at a URL. Also returns the credentials that quotations from it must not show.
-    async fn start_download(&self, session: &Session) -> Result<(Option<Body>, Secrets), Failure> {
-        match &self.input.from {
-            Source::Url(url) => {
-                let started = self.download.start(url, session.terminal, session.globals.connection.timeout()).await;
-                let (body, secrets) =
-                    started.map_err(|cause| InputError::Download { url: url.clone().into(), cause })?;
-                Ok((Some(body), secrets))
-            }
-            _ if self.download.is_configured() => Err(Failure::Usage(
+    fn check_download_flags(&self) -> Result<(), Failure> {
+        let is_url = |source: &ListSource| matches!(source.from, Source::Url(_));
+        let has_stray_headers = self.sources.0.iter().any(|source| source.header_file.is_some() && !is_url(source));
+        if has_stray_headers || self.download.is_configured() && !self.sources.0.iter().any(is_url) {
+            return Err(Failure::Usage(
                 "--http-header-file, --max-download-size and --download-timeout need --from with an http or https URL"
                     .to_owned(),
-            )),
-            _ => Ok((None, Secrets::default())),
+            ));
         }
+        Ok(())
+    }
+
+    /// Begins the download, if the file is at a URL. Adds the credentials that quotations from it must not show to `secrets`.
+    async fn start_download(
+        &self,
+        session: &Session,
+        source: &ListSource,
+        secrets: &mut Secrets,
+    ) -> Result<Option<Body>, Failure> {
+        let Source::Url(url) = &source.from else { return Ok(None) };
+        let (header_file, max_silence) = (source.header_file.as_deref(), session.globals.connection.timeout());
+        let started = self.download.start(url, header_file, session.terminal, max_silence).await;
+        let (body, own) =
+            started.map_err(|cause| source.blame(InputError::Download { url: url.clone().into(), cause }))?;
+        secrets.extend(own);
+        Ok(Some(body))
     }
 
     /// Publishes a list without `--keys`.
     async fn publish_pairs(&self, session: &Session) -> Result<Exit, Failure> {
-        let Input { from, layout, .. } = &self.input;
-        self.input.check_flags()?;
+        let several =
+            || Failure::Usage("several sources need --keys, since only a hashed list can join them".to_owned());
+        let source = self.sources.only_source().ok_or_else(several)?;
+        let (from, layout) = (&source.from, self.format.layout);
+        self.format.check_flags(from)?;
         let client = session.client()?;
         let series = client.series(&self.name);
         let reading = async {
-            let (body, secrets) = self.start_download(session).await?;
+            let mut secrets = Secrets::default();
+            let body = self.start_download(session, source, &mut secrets).await?;
             let is_downloaded = body.is_some();
             let content = match body {
                 Some(body) => body
@@ -156,14 +173,14 @@ impl Publish {
                     .map_err(|cause| from.unreadable(io::Error::other(cause)))?,
                 None => from.read().await?,
             };
-            let publication = from.unhashed_list(&content, *layout, self.value_type);
+            let publication = from.unhashed_list(&content, layout, self.value_type);
             // The advice to use --keys may quote the first line of a table.
             let publication = publication.map_err(|error| Failure::Usage(secrets.hide(&error.to_string())))?;
             session
                 .terminal
                 .warn(&publication.warnings.iter().map(|warning| secrets.hide(warning)).collect::<Vec<_>>());
             session.terminal.report_step(publication.summary());
-            self.input.check_complete(&publication)?;
+            self.format.check_complete(from, &publication)?;
             if publication.pairs.is_empty() && !self.dry.dry_run {
                 let consequence = format!("{from} is empty, so readers will find no key in series {}", self.name);
                 session.confirm("publishing an empty list", &consequence).await?;

@@ -159,7 +159,7 @@ impl Retrieval for Service {
         let answer = |query: &Bytes| self.round.database.answer(query).expect("a query").into();
         let (answer, further_answers) = (answer(&query), further_queries.iter().map(answer).collect());
         let encoding_digest = self.round.shape.encoding_digest.clone();
-        Ok(Response::new(v1::QueryResponse { encoding_digest, answer, further_answers, shape: None }))
+        Ok(Response::new(v1::QueryResponse { encoding_digest, answer, further_answers, ..Default::default() }))
     }
 
     async fn download_encoding(&self, _: Request<v1::DownloadEncodingRequest>) -> Answer<Self::DownloadEncodingStream> {

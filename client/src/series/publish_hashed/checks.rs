@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use humantime::{format_duration, format_rfc3339_seconds};
-use silhouette_lists::{List, Signature};
+use silhouette_lists::{KeyKind, List, Signature};
 use silhouette_pir::okvs::MIN_CAPACITY;
 
 use super::{PublishHashed, Publisher};
@@ -11,7 +11,7 @@ use crate::{
     Error, HashedList, Reason, Round, ValueType,
     series::{
         hashed::unix_ms,
-        safeguards::{Shrinkage, check_min_keys, too_short},
+        safeguards::{Shrinkage, check_min_keys, source_problem, too_short},
     },
 };
 
@@ -87,6 +87,7 @@ impl Publisher {
 
     /// Refuses a list that looks like a failed download, or that the readers of the list in service would refuse.
     pub(super) fn check_successor(&self, list: &List, in_service: Option<&Round>) -> Result<(), Error> {
+        self.check_sources(list, in_service)?;
         let entries = list.summary().entries;
         check_min_keys(entries, self.min_keys)?;
         if self.min_keys.is_none() && entries == 0 {
@@ -129,12 +130,28 @@ impl Publisher {
                  list will mark the new one as possibly old"
             ));
         }
-        if previous.key_kind != list.kind() {
-            self.warn(&format!(
-                "the keys of {id} are of the kind {}, but the new ones are {}",
-                previous.key_kind,
-                list.kind()
-            ));
+        let (old, new) = (previous.key_kind, list.kind());
+        if old != new {
+            let is_recent = |kind| matches!(kind, KeyKind::Url | KeyKind::Ip);
+            let advice = if is_recent(new) && !is_recent(old) {
+                "; readers of version 0.5 refuse that kind, so if you have any, roll back and publish it under a new name"
+            } else {
+                ""
+            };
+            self.warn(&format!("the keys of {id} are of the kind {old}, but the new ones are {new}{advice}"));
+        }
+        Ok(())
+    }
+
+    /// Refuses a list of which one source looks like a failed download, although the others may hide that in the total.
+    fn check_sources(&self, list: &List, in_service: Option<&Round>) -> Result<(), Error> {
+        let manifest = in_service.and_then(Round::manifest);
+        for problem in list.source_sizes(manifest.as_ref(), self.key.as_ref()).iter().filter_map(source_problem) {
+            if self.min_keys.is_none() {
+                let least = list.summary().entries;
+                return Err(too_short(&format!("{problem}; to publish it anyway, pass --min-keys {least} once")));
+            }
+            self.warn(&problem);
         }
         Ok(())
     }

@@ -6,13 +6,18 @@
 
 use std::{sync::Arc, time::Duration};
 
-use silhouette_lists::{FillError, List, ListPlan, PartDraft, PartSize, RoundLimits, Signing, list_number};
-use silhouette_proto::v1::{AttachManifestRequest, ListPart};
+use silhouette_lists::{
+    FillError, List, ListPlan, PartDraft, PartQueries, PartSize, RoundLimits, Signing, list_number,
+};
+use silhouette_proto::{
+    Feature,
+    v1::{AttachManifestRequest, ListPart},
+};
 
 use super::{PublishStep, Publisher};
 use crate::{
     Error, Limits, Phase, Progress, PublishedList, Reason, Refusal, Round, RoundSpec,
-    client::Listing,
+    client::{Listing, PartOptions},
     network::{self, Call},
     publish::Chunks,
     retrieval::{compute, describe_for_manifest, download_table, inconsistent},
@@ -61,7 +66,7 @@ struct Changes {
 impl Publisher {
     pub(super) async fn prepare(&self, list: List) -> Result<Upload, Error> {
         self.check_options(&list)?;
-        let Listing { rounds, limits, date } = self.series.client.listing().await?;
+        let Listing { rounds, limits, date, cluster_version } = self.series.client.listing().await?;
         date.map_or(Ok(()), |date| self.check_clock(date))?;
         let earlier = self.series.select(rounds);
         self.series.check_unmixed(&earlier, true)?;
@@ -75,7 +80,10 @@ impl Publisher {
         let [max_value_bytes, max_bytes_per_round] =
             ["max_value_bytes", "max_bytes_per_round"].map(|name| limits.get(name).copied().unwrap_or(u64::MAX));
         let fingerprint_bytes = self.fingerprint_bytes;
-        let plan = compute(move || list.plan(fingerprint_bytes, RoundLimits { max_value_bytes, max_bytes_per_round }));
+        let queries =
+            if Feature::SharedQueries.is_in(cluster_version) { PartQueries::Shared } else { PartQueries::Separate };
+        let round_limits = RoundLimits { max_value_bytes, max_bytes_per_round };
+        let plan = compute(move || list.plan_for(fingerprint_bytes, round_limits, queries));
         let plan = plan.await?.map_err(|error| error_of(&error))?;
         if let Some(warning) = plan.padding_warning() {
             self.warn(&warning);
@@ -121,7 +129,16 @@ impl Publisher {
         } else {
             changes.deleted.extend(series.prune(&round, pruning).await?);
         }
-        Ok(PublishedList { round, pairs, deleted: changes.deleted })
+        let mut cost = upload.plan.cost();
+        if upload.plan.shares_queries() && round.manifest().is_some_and(|manifest| !manifest.shares_queries()) {
+            cost.query_bytes *= cost.parts as u64;
+            self.warn(&format!(
+                "a part of {} needed a seed or a layout of its own, so readers send a query for each of its {} parts; publish \
+                 the list again to make checks smaller",
+                round.id, cost.parts
+            ));
+        }
+        Ok(PublishedList { round, pairs, deleted: changes.deleted, cost: Some(cost) })
     }
 
     /// Fills a part, uploads it, waits until it is Ready, and returns what the manifest says of it.
@@ -144,7 +161,8 @@ impl Publisher {
         let round = if let Some(first) = changes.started.first() {
             // If a later publisher has deleted it, this one must not take the number of that publisher's round.
             client.get_round(first.uid).await?;
-            self.series.start_after(&changes.started, &spec, 0).await?
+            let seed_of = upload.plan.shares_queries().then_some(first.uid);
+            self.series.start_after(&changes.started, &spec, PartOptions { further_parts: 0, seed_of }).await?
         } else {
             self.start_first(&upload.earlier, &spec, parts as u32 - 1, &mut changes.deleted).await?
         };
@@ -181,7 +199,8 @@ impl Publisher {
         let before_read = &earlier[..earlier.iter().rposition(Round::is_readable_list).unwrap_or(0)];
         let mut spare_lists = before_read.iter().filter(|round| round.is_published_list());
         loop {
-            let error = match self.series.start_after(earlier, spec, further_parts).await {
+            let error = match self.series.start_after(earlier, spec, PartOptions { further_parts, seed_of: None }).await
+            {
                 Ok(round) => return Ok(round),
                 Err(error) if error.known_reason() == Some(Reason::Unimplemented) => {
                     return Err(self.undo_start().await);

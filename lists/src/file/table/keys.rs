@@ -12,6 +12,7 @@ use crate::{
         form, json, line,
         row::{BLANKS, Row},
     },
+    ranges,
 };
 
 /// The keys in one column of a table.
@@ -75,7 +76,12 @@ pub fn wrong_column_warning(text: &str, kind: Option<KeyKind>, keys: &[Vec<u8>])
         return None;
     }
     let index = (0..table.width).filter(has_keys).find(|index| !is_read(*index))?;
-    let noun = if table.kind == KeyKind::Hex { "hashes" } else { "hosts" };
+    let noun = match table.kind {
+        KeyKind::Hex => "hashes",
+        KeyKind::Url => "URLs",
+        KeyKind::Ip => "addresses",
+        KeyKind::Text | KeyKind::Host | KeyKind::Domain => "hosts",
+    };
     Some(format!(
         "column {} has {noun}, which are not looked up; to look them up, use --column {}",
         index + 1,
@@ -164,8 +170,8 @@ impl Table<'_> {
 }
 
 /// Whether a field is the address with which a hosts file blocks the names after it.
-fn is_sink(field: &str) -> bool {
-    field.trim().parse::<IpAddr>().is_ok_and(line::is_sink)
+pub(super) fn is_sink(field: &str) -> bool {
+    field.trim().parse::<IpAddr>().is_ok_and(ranges::is_sink)
 }
 
 /// What is remarkable about some rows, each with its first line and the number of further ones.

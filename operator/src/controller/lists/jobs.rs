@@ -3,6 +3,8 @@
 //! The `CronJob` is suspended until it records a [`Start`], and while the operator's Job runs, since Kubernetes keeps only
 //! its own Jobs from overlapping.
 
+use std::collections::BTreeSet;
+
 use k8s_openapi::{
     api::{
         batch::v1::{CronJob, Job},
@@ -128,15 +130,16 @@ impl ListJobs<'_> {
     }
 
     async fn wanted(&self) -> Result<ListObjects, Error> {
-        let has_headers = match &self.entry.secret_name {
-            // Beside a URL, the headers are optional. If the Secret does not exist, the Job's pod reports that.
-            Some(name) if self.entry.url.is_none() => {
-                let secret = self.pass.api::<Secret>().get_opt(name).await.map_err(Error::of(format!("secret {name}")));
-                secret?.and_then(|secret| secret.data).is_some_and(|entries| entries.contains_key(HEADERS_FILE))
+        let mut with_headers = BTreeSet::new();
+        // Beside a URL, the headers are optional. If the Secret does not exist, the Job's pod reports that.
+        let without_url = self.entry.all_sources().into_iter().filter(|source| source.url.is_none());
+        for name in without_url.filter_map(|source| source.secret_name) {
+            let secret = self.pass.api::<Secret>().get_opt(&name).await.map_err(Error::of(format!("secret {name}")))?;
+            if secret.and_then(|secret| secret.data).is_some_and(|entries| entries.contains_key(HEADERS_FILE)) {
+                with_headers.insert(name);
             }
-            name => name.is_some(),
-        };
-        Ok(ListObjects::of(self.pass.cluster, self.entry, has_headers)?)
+        }
+        Ok(ListObjects::of(self.pass.cluster, self.entry, &with_headers)?)
     }
 
     /// Applies the `CronJob` and its account.

@@ -1,5 +1,10 @@
 //! Builds the pod template of a list's Jobs, and merges `spec.lists[].podTemplate` over it.
 
+mod arguments;
+
+use std::collections::BTreeSet;
+
+use arguments::{Arguments, FILES_DIRECTORY};
 use k8s_openapi::api::core::v1::{Container, EnvVar};
 use kube::api::ObjectMeta;
 use serde_json::{Value, json};
@@ -11,14 +16,12 @@ use super::{
 };
 use crate::{
     api::ListEntry,
-    resources::{self, HEADERS_FILE, LIST_CONTAINER, Port, ResourcesError, Subject, TLS_DIRECTORY, TLS_VOLUME},
+    labels,
+    resources::{self, LIST_CONTAINER, Port, ResourcesError, Subject, TLS_DIRECTORY, TLS_VOLUME},
 };
 
-/// The volume with the signing key, the URL and the headers, and their names in it and in their Secrets.
-const SECRETS_VOLUME: &str = "silhouette-list";
-const SECRETS_DIRECTORY: &str = "/etc/silhouette-list";
-const SIGNING_KEY_FILE: &str = "signing.key";
-const URL_FILE: &str = "url";
+/// The volume with the files that the arguments name.
+const FILES_VOLUME: &str = "silhouette-list";
 
 /// The kubelet copies this file into the pod's status.
 const TERMINATION_MESSAGE_FILE: &str = "/dev/termination-log";
@@ -34,16 +37,15 @@ const TERMINATION_GRACE_SECONDS: i64 = 2;
 pub(in crate::resources) fn list_template(
     subject: Subject<'_>,
     list: &ListEntry,
-    has_headers: bool,
+    with_headers: &BTreeSet<String>,
     metadata: ObjectMeta,
 ) -> Result<Value, ResourcesError> {
-    let files = secret_files(list, has_headers);
-    let secrets = files.iter().map(SecretFile::source).collect();
+    let Arguments { words, files } = Arguments::of(list, with_headers);
     let projected = |sources: Vec<Value>| json!({ "defaultMode": READ_BY_GROUP, "sources": sources });
     let mut volumes = vec![json!({ "name": TEMPORARY_VOLUME, "emptyDir": {} })];
     let mut mounts = vec![mount(TEMPORARY_VOLUME, TEMPORARY_DIRECTORY, None)];
     for (name, directory, sources) in
-        [(TLS_VOLUME, TLS_DIRECTORY, credentials(subject)), (SECRETS_VOLUME, SECRETS_DIRECTORY, secrets)]
+        [(TLS_VOLUME, TLS_DIRECTORY, credentials(subject)), (FILES_VOLUME, FILES_DIRECTORY, files)]
     {
         if !sources.is_empty() {
             volumes.push(json!({ "name": name, "projected": projected(sources) }));
@@ -55,7 +57,7 @@ pub(in crate::resources) fn list_template(
         image: Some(subject.spec.image.name.clone()),
         image_pull_policy: Some(subject.spec.image.pull_policy.as_str().to_owned()),
         command: Some(vec!["silhouettectl".to_owned()]),
-        args: Some(arguments(list, &files)),
+        args: Some(words),
         env: Some(environment(subject, list)),
         resources: Some(resources(&list.resources.clone().unwrap_or_default())),
         security_context: Some(container_security_context()),
@@ -65,23 +67,12 @@ pub(in crate::resources) fn list_template(
         ..Container::default()
     };
     let mut template = base_template(subject, metadata, &container, &volumes);
+    if !list.allow.is_empty() {
+        template["metadata"]["annotations"][labels::ALLOW] = json!(list.allow.join("\n") + "\n");
+    }
     template["spec"]["restartPolicy"] = json!("Never");
     template["spec"]["terminationGracePeriodSeconds"] = json!(TERMINATION_GRACE_SECONDS);
     Ok(merged_apart_from_nodes(&template, &list.pod_template, &format!("lists[{}].podTemplate", list.name))?)
-}
-
-fn arguments(list: &ListEntry, files: &[SecretFile<'_>]) -> Vec<String> {
-    let flags = [
-        ("from", list.url.clone()),
-        ("keys", list.keys.map(|kind| kind.as_str().to_owned())),
-        ("column", list.column.clone()),
-        ("min-keys", list.min_keys.map(|count| count.to_string())),
-    ];
-    let flags = flags.into_iter().filter_map(|(flag, value)| Some(format!("--{flag}={}", value?)));
-    let flags = flags.chain(files.iter().map(|file| format!("--{}={SECRETS_DIRECTORY}/{}", file.flag, file.entry)));
-    let all = ["series", "publish", &list.name].map(str::to_owned).into_iter().chain(flags).chain(list.args.clone());
-    // Kubernetes replaces `$(NAME)` with a variable's value, and `$$` with `$`.
-    all.map(|argument| argument.replace('$', "$$")).collect()
 }
 
 fn environment(subject: Subject<'_>, list: &ListEntry) -> Vec<EnvVar> {
@@ -108,26 +99,4 @@ fn credentials(subject: Subject<'_>) -> Vec<Value> {
         return Vec::new();
     }
     vec![json!({ "configMap": { "name": resources::trust_config_map(subject.name) } }), token(subject)]
-}
-
-/// An entry of a Secret, and the flag that names its file. Other entries are not mounted.
-struct SecretFile<'a> {
-    secret: &'a str,
-    entry: &'static str,
-    flag: &'static str,
-}
-
-impl SecretFile<'_> {
-    fn source(&self) -> Value {
-        json!({ "secret": { "name": self.secret, "items": [{ "key": self.entry, "path": self.entry }] } })
-    }
-}
-
-fn secret_files(list: &ListEntry, has_headers: bool) -> Vec<SecretFile<'_>> {
-    let files = [
-        (list.signing_key_secret_name.as_deref(), SIGNING_KEY_FILE, "sign-with"),
-        (list.secret_name.as_deref().filter(|_| list.url.is_none()), URL_FILE, "from-url-file"),
-        (list.secret_name.as_deref().filter(|_| has_headers), HEADERS_FILE, "http-header-file"),
-    ];
-    files.into_iter().filter_map(|(secret, entry, flag)| Some(SecretFile { secret: secret?, entry, flag })).collect()
 }

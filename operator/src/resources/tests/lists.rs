@@ -27,7 +27,8 @@ fn entry(name: &str, fields: &Value) -> Value {
 
 /// The spec of the Jobs of the list at this position.
 fn job(cluster: &SilhouetteCluster, position: usize) -> Value {
-    let objects = ListObjects::of(cluster, &cluster.spec.lists[position], true).expect("its objects");
+    let with_headers = BTreeSet::from(["url-and-headers".to_owned()]);
+    let objects = ListObjects::of(cluster, &cluster.spec.lists[position], &with_headers).expect("its objects");
     objects.cron_job(false, None)["spec"]["jobTemplate"]["spec"].take()
 }
 
@@ -94,6 +95,53 @@ fn the_entry_reaches_the_program_as_arguments_that_kubernetes_does_not_expand() 
 }
 
 #[test]
+fn each_source_and_allowlist_is_followed_by_its_own_column_and_headers() {
+    let fields = json!({
+        "url": null, "keys": "Url", "signingKeySecretName": "key", "allow": ["a.example/b"], "args": ["--valid-for=2d"],
+        "sources": [
+            { "url": "https://a.example/$(A)", "column": "url", "secretName": "token" },
+            { "secretName": "only-url" },
+            { "secretName": "url-and-headers", "column": "2" },
+        ],
+        "allowlists": [{ "url": "https://b.example", "column": "3", "secretName": "token" }, { "url": "https://c.example" }],
+    });
+    let pod = &template(&with(MINIMAL, &json!({ "lists": [entry("urls", &fields)] })), 0)["spec"];
+    let arguments: Vec<String> = from_value(pod["containers"][0]["args"].clone()).expect("arguments");
+    assert_eq!(
+        arguments.join(" ").replace("/etc/silhouette-list/", ""),
+        "series publish urls --allow=https://b.example --column=3 --http-header-file=allowlist-1-headers \
+         --allow=https://c.example --allow=allow \
+         --from=https://a.example/$$(A) --column=url --http-header-file=source-1-headers --from-url-file=source-2-url \
+         --from-url-file=source-3-url --keys=url --column=2 --sign-with=signing.key --http-header-file=source-3-headers \
+         --valid-for=2d"
+    );
+    let files = pod["volumes"][1]["projected"]["sources"].as_array().expect("files");
+    let secrets = files.iter().filter_map(|file| file.get("secret"));
+    let secrets = secrets.map(|secret| json!([secret["name"], secret["items"][0]["key"], secret["items"][0]["path"]]));
+    let expected = json!([
+        ["token", "headers", "allowlist-1-headers"],
+        ["token", "headers", "source-1-headers"],
+        ["only-url", "url", "source-2-url"],
+        ["url-and-headers", "url", "source-3-url"],
+        ["key", "signing.key", "signing.key"],
+        ["url-and-headers", "headers", "source-3-headers"],
+    ]);
+    assert_eq!(secrets.collect::<Value>(), expected);
+}
+
+#[test]
+fn allowed_entries_reach_the_job_unchanged_in_an_annotation_of_its_pod() {
+    let pod = |allow: Value| {
+        template(&with(MINIMAL, &json!({ "lists": [entry("a", &json!({ "keys": "Domain", "allow": allow }))] })), 0)
+    };
+    let allowing = pod(json!(["@@||a.example^", "||co.uk^$badfilter"]));
+    assert_eq!(allowing["metadata"]["annotations"]["silhouette.dev/allow"], "@@||a.example^\n||co.uk^$badfilter\n");
+    let file = json!({ "path": "allow", "fieldRef": { "fieldPath": "metadata.annotations['silhouette.dev/allow']" } });
+    assert_eq!(allowing["spec"]["volumes"][1]["projected"]["sources"], json!([{ "downwardAPI": { "items": [file] } }]));
+    assert!(!pod(json!([])).to_string().contains("\"--allow"), "an image of version 0.5 refuses the flag");
+}
+
+#[test]
 fn a_job_whose_pod_restarts_its_container_has_no_failure_policy() {
     let restarting = json!({ "podTemplate": { "spec": { "restartPolicy": "OnFailure" } } });
     let cluster = with(TLS, &json!({ "lists": [entry("a", &json!({})), entry("b", &restarting)] }));
@@ -129,6 +177,11 @@ fn a_job_runs_at_once_only_for_a_change_of_what_it_publishes_or_where() {
     assert_eq!(revision(json!({ "public": true, "publicDownloads": true }), "c1"), first);
     assert_ne!(revision(json!({ "url": "https://other.example" }), "c1"), first);
     assert_ne!(revision(json!({ "resources": { "memory": "4Gi" } }), "c1"), first);
+    assert_eq!(revision(json!({ "allow": [], "allowlists": [] }), "c1"), first);
+    let file = json!([{ "url": "https://other.example" }]);
+    for change in [json!({ "allow": ["a.example"] }), json!({ "allowlists": file }), json!({ "sources": file })] {
+        assert_ne!(revision(change, "c1"), first);
+    }
     assert_ne!(revision(json!({}), "c2"), first, "a cluster that was founded again is empty");
 }
 

@@ -166,20 +166,25 @@ impl<M: Matrix> QueryPool<M> {
         admitted.inspect_err(|full| self.shared.metrics.refuse(full.setting))
     }
 
-    /// Waits for the answers to the queries of one call. If the caller stops waiting, they leave the queue.
+    /// Waits for the answers to the queries of one call: all those of the first matrix, then those of the next. If the caller
+    /// stops waiting, they leave the queue.
     pub(super) async fn answer(
         &self,
         origin: Origin,
-        matrix: Arc<M>,
-        queries: Vec<Bytes>,
+        matrices: &[Arc<M>],
+        queries: &[Bytes],
     ) -> Result<Vec<Vec<u8>>, PoolError> {
         let arrived = Instant::now();
-        let with_reply = |bytes| {
-            let (reply, answer) = oneshot::channel();
-            (Query { matrix: Arc::clone(&matrix), bytes, reply }, answer)
-        };
-        let (queries, replies): (Vec<_>, Vec<_>) = queries.into_iter().map(with_reply).unzip();
-        let _waiter = Waiter { shared: &*self.shared, ticket: self.shared.put(origin, queries)? };
+        let (mut entries, mut replies) = (Vec::new(), Vec::new());
+        for matrix in matrices {
+            for bytes in queries {
+                let (reply, answer) = oneshot::channel();
+                entries.push(Query { matrix: Arc::clone(matrix), bytes: bytes.clone(), reply });
+                replies.push(answer);
+            }
+        }
+        let passes = matrices.len() * queries.len().div_ceil(self.shared.batch_queries);
+        let _waiter = Waiter { shared: &*self.shared, ticket: self.shared.put(origin, entries, passes)? };
         let mut answers = Vec::with_capacity(replies.len());
         for answer in replies {
             answers.push(answer.await.map_err(|_| PoolError::Panicked)?.map_err(|_| PoolError::Malformed)?);
@@ -197,8 +202,7 @@ impl<M> Drop for QueryPool<M> {
 }
 
 impl<M: Matrix> Shared<M> {
-    fn put(&self, origin: Origin, queries: Vec<Query<M>>) -> Result<Ticket, PoolError> {
-        let passes = queries.len().div_ceil(self.batch_queries);
+    fn put(&self, origin: Origin, queries: Vec<Query<M>>, passes: usize) -> Result<Ticket, PoolError> {
         let mut queue_state = self.queue_state.lock();
         let speed = queue_state.speed.of(self.threads);
         let ticket = queue_state.queue.push(origin, queries, speed).map_err(|full| {

@@ -167,8 +167,11 @@ impl<Q: QueuedQuery> FairQueue<Q> {
 
     /// Adds a call with at least one query, unless a bound is reached. So a bound is exceeded by less than one call, and no
     /// call is too large for ever. `speed` is the work that all threads together do per second.
+    ///
+    /// A query about several parts of a list is one entry for each part, with that part's work. It is still no bulk call.
     pub(super) fn push(&mut self, origin: Origin, queries: Vec<Q>, speed: f64) -> Result<Ticket, QueueFull> {
-        let accounts @ Accounts { group, caller } = Accounts::of(origin, queries.len());
+        let per_round = queries.iter().filter(|query| query.can_share_pass(&queries[0])).count();
+        let accounts @ Accounts { group, caller } = Accounts::of(origin, per_round);
         let work = queries.iter().map(Q::work).sum();
         self.demand(accounts).latest_work = work;
         // Callers with credentials may use all of the memory that is configured.
@@ -216,18 +219,26 @@ impl<Q: QueuedQuery> FairQueue<Q> {
             accounts.iter().map(|account| part(self.load(*account))).sum()
         };
         let Bounds { queries, bytes, time, .. } = self.bounds;
-        // A slow server still fills its passes, or it would become slower yet.
-        let fills_pass = self.load(accounts.competitors()).queries >= self.batch_queries as u64;
         let (setting, limit) = if sum(for_memory, |load| load.queries) >= queries {
             ("waiting_queries", queries.to_string())
         } else if sum(for_memory, |load| load.bytes) >= bytes {
             ("waiting_bytes", bytes.to_string())
-        } else if fills_pass && sum(for_time, |load| load.work) as f64 >= speed * time.as_secs_f64() {
+        } else if sum(for_time, |load| load.work) as f64 >= speed * time.as_secs_f64() && self.fills_pass(accounts) {
             ("waiting_time", humantime::format_duration(time).to_string())
         } else {
             return Ok(());
         };
         Err(self.refuse(accounts, setting, limit, speed))
+    }
+
+    /// Whether the calls that one competes with have the queries for a whole pass. A slow server still fills its passes, or it
+    /// would become slower yet. A query about several parts counts once, since each part takes a pass of its own.
+    fn fills_pass(&self, accounts: Accounts) -> bool {
+        let competitors = self.calls.values().filter(|(other, _)| accounts.is_bulk() || !other.is_bulk());
+        let of_last_part = competitors.flat_map(|(_, queries)| {
+            queries.iter().rev().take_while(|query| queries.back().is_some_and(|last| query.can_share_pass(last)))
+        });
+        of_last_part.take(self.batch_queries).count() == self.batch_queries
     }
 
     fn refuse(&mut self, accounts: Accounts, setting: &'static str, limit: String, speed: f64) -> QueueFull {

@@ -31,6 +31,19 @@ impl State {
         }
     }
 
+    /// Rejects a new round that names another for its seed, unless that one is Ready and in the same series.
+    pub(super) fn check_seed(&self, id: &RoundId, spec: &RoundSpec) -> Result<(), Rejection> {
+        let Some(uid) = spec.seed_of else { return Ok(()) };
+        let series = |id| series_of(id).map(|(series, _)| series);
+        // The caller may have no access to other series, so their rounds look like missing ones.
+        let other = self.live_round(uid).filter(|other| series(other.id().as_str()) == series(id.as_str()));
+        let other = other.ok_or(Rejection::RoundNotFound { uid })?;
+        if other.ready().is_none() {
+            return Err(invalid("seed_of_uid", format!("round {} is not Ready, so its seed is not final", other.id())));
+        }
+        Ok(())
+    }
+
     /// Rejects the first of several hashed rounds with this spec, unless the others will fit after it, one at a time.
     pub fn check_further_parts(&self, id: &RoundId, spec: &RoundSpec, further_parts: u32) -> Result<(), Rejection> {
         if !spec.hashed {

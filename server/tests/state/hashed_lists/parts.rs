@@ -193,3 +193,42 @@ fn further_parts_must_be_hashed_and_within_the_number_of_rounds() {
     assert_eq!(machine.check_further_parts(&list(1), &hashed(), 3), Err(Rejection::TooManyRounds { limit: 3 }));
     assert!(matches!(machine.check_further_parts(&list(1), &spec(1), 1), Err(Rejection::InvalidRequest { .. })));
 }
+
+#[test]
+fn a_part_takes_the_public_seed_that_its_spec_names_unless_that_round_is_gone() {
+    let mut machine = with_rounds(1);
+    let first_seed = machine.live_round(uid(1)).unwrap().parameters().unwrap().hash_seed;
+    start(&mut machine, 2, "daily/2", RoundSpec { seed_of: Some(uid(1)), ..hashed() }).unwrap();
+    machine.restart();
+    machine.replace_from_snapshot();
+    let plan = machine.seal_plan(uid(2), [7; 32], [8; 32]).unwrap();
+    assert_eq!((plan.parameters.hash_seed, plan.cell_seed.expose()), (first_seed, &[8; 32]));
+
+    start(&mut machine, 3, "daily/3", RoundSpec { seed_of: Some(uid(1)), ..hashed() }).unwrap();
+    machine.seal(3, 0).unwrap();
+    assert_eq!(machine.seal_plan(uid(3), [7; 32], [8; 32]).unwrap().parameters.hash_seed, [7; 32], "a resealing");
+
+    machine.apply(Command::DeleteRound { uid: uid(1) }).unwrap();
+    assert_eq!(machine.seal_plan(uid(2), [7; 32], [8; 32]).unwrap().parameters.hash_seed, [7; 32]);
+}
+
+#[test]
+fn only_a_ready_round_of_the_same_hashed_series_gives_its_seed() {
+    let mut machine = with_rounds(1);
+    start(&mut machine, 2, "daily/2", hashed()).unwrap();
+    let after = |n| RoundSpec { seed_of: Some(uid(n)), ..hashed() };
+    machine.unchanged(|machine| {
+        assert_eq!(invalid_field(start(machine, 3, "daily/3", after(2))), "seed_of_uid");
+        assert_eq!(start(machine, 3, "daily/3", after(9)), Err(Rejection::RoundNotFound { uid: uid(9) }));
+        assert_eq!(start(machine, 3, "other/1", after(1)), Err(Rejection::RoundNotFound { uid: uid(1) }));
+        assert_eq!(invalid_field(start(machine, 3, "round", RoundSpec { hashed: false, ..after(1) })), "seed_of_uid");
+    });
+}
+
+#[test]
+fn a_shared_seed_needs_version_seven_and_is_stored_only_if_there_is_one() {
+    let sharing = RoundSpec { seed_of: Some(uid(1)), ..hashed() };
+    assert_eq!(sharing.unsupported_option(6).map(|violation| violation.field), Some("seed_of_uid"));
+    assert_eq!((sharing.unsupported_option(7), hashed().unsupported_option(6)), (None, None));
+    assert!(!hex::encode(rmp_serde::to_vec_named(&hashed()).unwrap()).contains(&hex::encode("seed_of")));
+}

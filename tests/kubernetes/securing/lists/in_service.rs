@@ -114,6 +114,13 @@ async fn the_image_of_version_0_5_publishes_a_list_that_its_node_does_not_descri
     ensure!(status.round.is_none() && status.warnings.concat().contains("publicKey has no effect"), "{status:?}");
     fixture.until_suspended(false).await?;
     ensure!(fixture.jobs().await?.len() == 1, "the list counts as missing");
+
+    list["allow"] = json!(["one.example"]);
+    fixture.set_lists(&[&list]).await?;
+    fixture.run_next_pod_with(Version::Released).await?;
+    fixture.until_reported("ListsFresh", "PublicationFailed", "--allow").await?;
+    let warnings = fixture.list_status().await?.warnings;
+    ensure!(warnings.len() == 2 && warnings[1].ends_with("version 0.6 or later, because of allow"), "{warnings:?}");
     fixture.passed();
     Ok(())
 }

@@ -163,6 +163,13 @@ impl Fixture {
             for (name, content) in self.namespace.api::<ConfigMap>().get(&source.name).await?.data.unwrap_or_default() {
                 fs::write(folder.join(name), content)?;
             }
+        } else if let Some(source) = &source.downward_api {
+            for item in source.items.iter().flatten() {
+                let field = &item.field_ref.as_ref().context("no field")?.field_path;
+                let name = field.strip_prefix("metadata.annotations['").and_then(|rest| rest.strip_suffix("']"));
+                let value = name.and_then(|name| pod.annotations().get(name));
+                fs::write(folder.join(&item.path), value.with_context(|| format!("the pod has no {field}"))?)?;
+            }
         } else if let Some(source) = &source.service_account_token {
             let account =
                 pod.spec.as_ref().and_then(|spec| spec.service_account_name.as_ref()).context("no account")?;

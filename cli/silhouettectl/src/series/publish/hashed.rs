@@ -6,17 +6,12 @@ use clap::{
     Args,
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
-use serde::Serialize;
-use silhouette_client::{
-    Progress, PublishHashed, PublishStep,
-    lists::{Columns, KeyKind, ListFile, Tally},
-};
+use silhouette_client::{Progress, PublishHashed, PublishStep, lists::KeyKind};
 
 use super::{Publish, with_baseline};
 use crate::{
     failure::{Exit, Failure},
-    input::Secrets,
-    round::hashed_list::{false_hits, validity},
+    round::hashed_list::validity,
     series::{parse_public_key, signing_key},
     session::Session,
     terminal::{Bar, Terminal},
@@ -28,9 +23,6 @@ pub(super) struct Hashing {
     /// Kind of the keys, which decides how the file is read and which spellings match; makes a hashed list
     #[arg(long, value_name = "KIND", value_parser = key_kind())]
     pub(super) keys: Option<KeyKind>,
-    /// Columns of a table that have the keys and the values: titles, or numbers from 1
-    #[arg(long, value_name = "KEY[,VALUE]", requires = "keys")]
-    column: Option<Columns>,
     /// Sign the list with the key in this file, from `series keygen`
     #[arg(long, value_name = "FILE", requires = "keys")]
     sign_with: Option<PathBuf>,
@@ -50,6 +42,8 @@ fn key_kind() -> impl TypedValueParser<Value = KeyKind> {
     let kinds = [
         ("domain", "Domains, each with all names below it; from hosts files, Adblock or dnsmasq rules, names or URLs"),
         ("host", "The same files, but a host name or IP address matches only itself"),
+        ("url", "Pages, each with the paths below it, and whole sites; from the same files"),
+        ("ip", "IPv4 and IPv6 addresses, and ranges such as 192.0.2.0/24 or 192.0.2.1-192.0.2.9"),
         ("hex", "Hashes or addresses in hexadecimal, in upper or lower case, with or without 0x"),
         ("text", "Whole lines or fields, byte for byte"),
     ];
@@ -64,40 +58,6 @@ fn signature_lifetime(text: &str) -> Result<Duration, String> {
         parsed => parsed.map_err(|error| error.to_string()),
     }
     .map_err(|problem| format!("{problem}; give a duration such as 7d"))
-}
-
-/// What was found in a file and what it becomes, as a document.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct SummaryDocument {
-    read: TallyDocument,
-    skipped: TallyDocument,
-    covered: TallyDocument,
-    parts: Option<usize>,
-    false_hits_one_in: Option<u64>,
-}
-
-#[derive(Debug, Serialize)]
-struct TallyDocument {
-    count: u64,
-    example: Option<String>,
-}
-
-impl SummaryDocument {
-    fn new(file: &ListFile, secrets: &Secrets) -> Self {
-        let tally = |Tally { count, example }: &Tally| TallyDocument {
-            count: *count,
-            example: example.as_deref().map(|example| secrets.hide(example)),
-        };
-        let [read, skipped, covered] = [&file.read, &file.skipped, &file.list.summary().covered].map(tally);
-        Self { read, skipped, covered, parts: None, false_hits_one_in: None }
-    }
-
-    /// Adds and prints what is known only once the list has been fitted to the cluster's limits.
-    fn complete(&mut self, terminal: Terminal, parts: usize, false_hits_one_in: u64) {
-        (self.parts, self.false_hits_one_in) = (Some(parts), Some(false_hits_one_in));
-        terminal.report_step(format_args!("parts: {parts}; false hits: {}", false_hits(false_hits_one_in)));
-    }
 }
 
 impl Publish {
@@ -116,16 +76,16 @@ impl Publish {
         let client = session.client()?;
         let series = client.series(&self.name);
         let reading = async {
-            let (file, secrets) = self.read_list(session, kind, self.hashing.column.clone()).await?;
-            if self.value_type.is_some() && !file.list.has_values() && file.list.kept() > 0 {
+            let (list, summary) = self.read_list(session, kind).await?;
+            if self.value_type.is_some() && !list.has_values() && list.kept() > 0 {
+                let name = self.sources.only_source().map(|source| format!("{source}: ")).unwrap_or_default();
                 return Err(Failure::Usage(format!(
-                    "{}: no values were read; choose them with --column KEY,VALUE, or leave out --value-type",
-                    self.input.from
+                    "{name}no values were read; choose them with --column KEY,VALUE, or leave out --value-type"
                 )));
             }
-            Ok((SummaryDocument::new(&file, &secrets), file.list))
+            Ok((list, summary))
         };
-        let ((mut summary, list), baseline) = with_baseline(&series, reading).await?;
+        let ((list, mut summary), baseline) = with_baseline(&series, reading).await?;
         let (kept, has_values) = (list.kept(), list.has_values());
 
         let mut publish = series.publish_hashed(list).retention(self.retention).baseline(baseline);
@@ -152,7 +112,7 @@ impl Publish {
         if self.dry.dry_run {
             let plan = publish.dry_run().await?;
             drop(bar);
-            summary.complete(session.terminal, plan.parts, plan.false_hits_one_in);
+            summary.complete(session.terminal, plan.cost, plan.false_hits_one_in);
             return self.show_plan(session, &client, &(plan.spec, plan.pruning), kept, Some(summary));
         }
         let published = publish.on_progress(|step| show_step(session.terminal, &bar, step)).await;
@@ -160,8 +120,8 @@ impl Publish {
         // Even a publication that fails may have deleted the spare list to make room.
         session.terminal.warn(&client.take_warnings());
         let published = published?;
-        if let Some(list) = published.round.hashed_list() {
-            summary.complete(session.terminal, list.parts, list.false_hits_one_in);
+        if let Some((list, cost)) = published.round.hashed_list().zip(published.cost) {
+            summary.complete(session.terminal, cost, list.false_hits_one_in);
             if let Some(signature) = &list.signature {
                 session.terminal.report_step(validity(signature));
             }
@@ -171,7 +131,7 @@ impl Publish {
 
     /// Refuses the flags that apply only to lists without `--keys`, and names what replaces each.
     fn refuse_unused_flags(&self) -> Result<(), Failure> {
-        let layout = self.input.layout;
+        let layout = self.format.layout;
         let unused = [
             (
                 layout.format.is_some(),
@@ -179,7 +139,7 @@ impl Publish {
                 "the format is detected, and --column chooses the columns of a table",
             ),
             (layout.header, "--header", "name the column by its title instead, with --column TITLE"),
-            (self.input.pairs.is_some(), "--pairs", "use --min-keys N to detect a file that was cut off"),
+            (self.format.pairs.is_some(), "--pairs", "use --min-keys N to detect a file that was cut off"),
             (self.full_hint, "--full-hint", "hashed lists have the small hint, so leave it out"),
         ];
         match unused.into_iter().find(|(is_given, ..)| *is_given) {

@@ -1,4 +1,4 @@
-//! Reads the file of a hashed list as a stream, and shows how far it has got.
+//! Reads the files of a hashed list as streams, and shows how far it has got.
 
 use std::{
     cell::Cell,
@@ -7,9 +7,10 @@ use std::{
 };
 
 use indicatif::{BinaryBytes, HumanCount};
-use silhouette_client::lists::{Columns, FileError, KeyKind, ListFile, ReadProgress, read_file_with_progress};
+use silhouette_client::lists::{Allowlist, Columns, FileError, FileSummary, KeyKind, List, ReadProgress};
+use tokio::task::spawn_blocking;
 
-use super::Publish;
+use super::{Publish, sources::ListSource, summary::SummaryDocument};
 use crate::{
     failure::Failure,
     input::{Body, Secrets, Source},
@@ -21,43 +22,95 @@ use crate::{
 /// Without a progress bar, one line is printed for this many lines of the file: about twice a minute.
 const LINES_PER_REPORT: u64 = 100_000_000;
 
+const COLUMN_ADVICE: &str = "; --column belongs to the --from or --allow right before it";
+
+/// A file that is open for reading.
+struct OpenFile<'a> {
+    content: MeteredReader<'a>,
+    columns: Option<&'a Columns>,
+    on_progress: &'a dyn Fn(ReadProgress) -> io::Result<()>,
+}
+
 impl Publish {
-    /// Reads the file, and reports what it has. Also returns the credentials that quotations from it must not show.
-    pub(super) async fn read_list(
+    /// Reads all allowlists and sources, and reports what they have. If one fails, so does the list.
+    pub(super) async fn read_list(&self, session: &Session, kind: KeyKind) -> Result<(List, SummaryDocument), Failure> {
+        let (mut files, mut secrets) = (Vec::new(), Secrets::default());
+        let (allowlists, sources): (Vec<_>, Vec<_>) = self.sources.0.iter().partition(|source| source.is_allowlist);
+
+        let mut allowlist = Allowlist::new(kind).map_err(|_| silhouette_client::Error::Randomness)?;
+        for source in allowlists {
+            let read = move |file: OpenFile<'_>| allowlist.read_file(file.content, file.columns, file.on_progress);
+            let summary;
+            (allowlist, summary) = self.read_file(session, source, &mut secrets, read).await?;
+            // An owner's own allowlist may well be empty.
+            if summary.read.count == 0 && matches!(source.from, Source::Url(_)) && self.min_keys.is_none() {
+                return Err(Failure::Usage(format!(
+                    "{source} is empty, so its download may have failed; if it is meant to be empty, leave it out"
+                )));
+            }
+            files.push(summary);
+        }
+
+        let (mut builder, value_type) = (allowlist.into_builder(), self.value_type.unwrap_or_default());
+        for source in &sources {
+            if sources.len() > 1 {
+                builder.begin_source(&source.to_string(), &source.from.identity());
+            }
+            let parse_value = move |text: &str| value_type.parse_field(text).map_err(|error| error.to_string());
+            let read =
+                move |file: OpenFile<'_>| builder.read_file(file.content, file.columns, parse_value, file.on_progress);
+            let summary;
+            (builder, summary) = self.read_file(session, source, &mut secrets, read).await?;
+            files.push(summary);
+        }
+
+        if !session.terminal.shows_progress() && files.iter().any(|file| file.read.count >= LINES_PER_REPORT) {
+            session.terminal.report_step("removing repeats");
+        }
+        let bar = Bar::of_waiting(session.terminal);
+        bar.wait_for("removing repeats");
+        let list = spawn_blocking(|| builder.finish()).await.map_err(io::Error::other)?.map_err(Failure::Spill)?;
+        drop(bar);
+        let summary = SummaryDocument::show(session.terminal, &self.sources, &files, &list, &secrets);
+        Ok((list, summary))
+    }
+
+    /// Opens a file and lets `read` take it in. Adds the credentials that quotations from it must not show to `secrets`.
+    async fn read_file<T: Send + 'static>(
         &self,
         session: &Session,
-        kind: KeyKind,
-        columns: Option<Columns>,
-    ) -> Result<(ListFile, Secrets), Failure> {
-        let (from, terminal, value_type) = (&self.input.from, session.terminal, self.value_type.unwrap_or_default());
-        let (body, secrets) = self.start_download(session).await?;
+        source: &ListSource,
+        secrets: &mut Secrets,
+        read: impl FnOnce(OpenFile<'_>) -> Result<(T, FileSummary), FileError> + Send + 'static,
+    ) -> Result<(T, FileSummary), Failure> {
+        let (from, columns) = (&source.from, source.column.clone());
+        let body = self.start_download(session, source, secrets).await?;
         let bounds = body.as_ref().map(|body| body.bounds);
-        let (reader, length) = open(from, body).await.map_err(|cause| from.unreadable(cause))?;
-        let bar = Arc::new(Bar::of_reading(terminal, length));
-        let meter = Meter::new(terminal, &bar);
+        let (reader, length) = open(from, body).await.map_err(|cause| source.blame(from.unreadable(cause)))?;
+        let bar = Arc::new(Bar::of_reading(session.terminal, length));
+        let meter = Meter::new(session.terminal, &bar);
         // On another thread, so that Ctrl-C works meanwhile.
-        let reading = tokio::task::spawn_blocking(move || {
-            let parse_value = |text: &str| value_type.parse_field(text).map_err(|error| error.to_string());
-            read_file_with_progress(MeteredReader(reader, &meter), kind, columns.as_ref(), parse_value, |progress| {
+        let reading = spawn_blocking(move || {
+            let on_progress = |progress: ReadProgress| {
                 meter.show(progress);
                 bounds.map_or(Ok(()), |bounds| bounds.check_size(progress.bytes)).map_err(io::Error::other)
+            };
+            read(OpenFile {
+                content: MeteredReader(reader, &meter),
+                columns: columns.as_ref(),
+                on_progress: &on_progress,
             })
         });
-        let read = reading.await.map_err(io::Error::other)?;
-        drop(bar);
-        // Examples come from a file that somebody else wrote. They must not control the terminal, or repeat credentials.
-        let about = |sentence: &String| printable(&format!("{from}: {}", secrets.hide(sentence)));
-        let file = read.map_err(|error| match error {
-            FileError::Unreadable(cause) => from.unreadable(cause).into(),
-            FileError::NotText(cause) if cause.is_archive() => from.archive(cause).into(),
+        reading.await.map_err(io::Error::other)?.map_err(|error| match error {
+            FileError::Unreadable(cause) => source.blame(from.unreadable(cause)),
+            FileError::NotText(cause) if cause.is_archive() => source.blame(from.archive(cause)),
             FileError::Spill(cause) => Failure::Spill(cause),
-            error => Failure::Usage(about(&error.to_string())),
-        })?;
-        terminal.warn(&file.warnings.iter().map(about).collect::<Vec<_>>());
-        for line in file.summary() {
-            terminal.report_step(printable(&secrets.hide(&line)));
-        }
-        Ok((file, secrets))
+            error => {
+                let is_about_columns = matches!(error, FileError::NeedsColumn(_) | FileError::NoColumn { .. });
+                let advice = if is_about_columns && self.sources.0.len() > 1 { COLUMN_ADVICE } else { "" };
+                Failure::Usage(printable(&format!("{source}: {}{advice}", secrets.hide(&error.to_string()))))
+            }
+        })
     }
 }
 
@@ -85,13 +138,12 @@ struct Meter {
     bar: Weak<Bar>,
     /// The bytes of the file itself, before any decompression.
     bytes: Cell<u64>,
-    is_at_end: Cell<bool>,
     reports: Cell<u64>,
 }
 
 impl Meter {
     fn new(terminal: Terminal, bar: &Arc<Bar>) -> Self {
-        Self { terminal, bar: Arc::downgrade(bar), bytes: 0.into(), is_at_end: false.into(), reports: 0.into() }
+        Self { terminal, bar: Arc::downgrade(bar), bytes: 0.into(), reports: 0.into() }
     }
 
     fn show(&self, ReadProgress { lines, .. }: ReadProgress) {
@@ -101,24 +153,14 @@ impl Meter {
                 let lines = HumanCount(reports * LINES_PER_REPORT);
                 self.terminal.report_step(format_args!("reading: {lines} lines so far, in {}", BinaryBytes(bytes)));
             }
-        } else if let Some(bar) = self.bar.upgrade().filter(|_| !self.is_at_end.get()) {
+        } else if let Some(bar) = self.bar.upgrade() {
             bar.set_position(bytes);
             bar.set_message(format!("reading: {} lines", HumanCount(lines)));
         }
     }
-
-    fn note_end(&self) {
-        // Only after a file that was long enough for reports does this step take long.
-        if !self.is_at_end.replace(true) && self.reports.get() > 0 {
-            self.terminal.report_step("removing repeats");
-        }
-        if let Some(bar) = self.bar.upgrade() {
-            bar.wait_for("removing repeats");
-        }
-    }
 }
 
-/// Reports the bytes that pass, and their end, to a meter.
+/// Reports the bytes that pass to a meter.
 struct MeteredReader<'a>(Box<dyn Read + Send>, &'a Meter);
 
 impl Read for MeteredReader<'_> {
@@ -126,9 +168,6 @@ impl Read for MeteredReader<'_> {
         let Self(reader, meter) = self;
         let bytes = reader.read(buffer)?;
         meter.bytes.update(|before| before + bytes as u64);
-        if bytes == 0 && !buffer.is_empty() {
-            meter.note_end();
-        }
         Ok(bytes)
     }
 }

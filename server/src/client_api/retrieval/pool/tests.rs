@@ -72,7 +72,7 @@ impl Fixture {
     fn send_queries(&self, connection: u16, queries: Vec<Bytes>) -> JoinHandle<Result<Vec<u8>, PoolError>> {
         let (pool, matrix) = (Arc::clone(&self.pool), Arc::clone(&self.matrix));
         let origin = Origin { connection: SocketAddr::from(([127, 0, 0, 1], connection)), is_anonymous: false };
-        tokio::spawn(async move { Ok(pool.answer(origin, matrix, queries).await?.concat()) })
+        tokio::spawn(async move { Ok(pool.answer(origin, &[matrix], &queries).await?.concat()) })
     }
 
     /// Waits until a pass begins, and returns its number of queries.
@@ -181,6 +181,19 @@ async fn the_queries_of_a_call_share_passes_and_leave_room_for_other_clients() {
         fixture.finish_pass();
     }
     assert_eq!(outcome(many).await, Ok((0..30).collect()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_query_about_several_parts_waits_once_for_each() {
+    let parts = [fixture(8, Bounds { queries: 2, ..AMPLE }), fixture(8, AMPLE), fixture(8, AMPLE)];
+    let (pool, matrices) = (Arc::clone(&parts[0].pool), parts.each_ref().map(|part| Arc::clone(&part.matrix)));
+    let origin = Origin { connection: SocketAddr::from(([127, 0, 0, 1], 1)), is_anonymous: false };
+    let shared = tokio::spawn(async move { Ok(pool.answer(origin, &matrices, &["q".into()]).await?.concat()) });
+    assert_eq!(parts[0].next_pass(), 1);
+    let refused = outcome(parts[0].send_query(2, b"other")).await;
+    assert!(matches!(refused, Err(PoolError::Full(QueueFull { setting: "waiting_queries", .. }))), "{refused:?}");
+    parts.iter().for_each(Fixture::finish_pass);
+    assert_eq!(outcome(shared).await, Ok(b"qqq".to_vec()));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -214,3 +214,20 @@ fn a_withdrawn_call_gives_back_the_room_of_its_remaining_queries() {
     assert_eq!((queue.remove(ticket).len(), queue.remove(ticket).len()), (3, 0));
     assert_eq!(queue.fill(|_| client(1, 1)).0, 3);
 }
+
+#[test]
+fn a_visitors_query_about_several_parts_counts_the_work_of_all_and_is_no_bulk_call() {
+    let mut queue = FairQueue::new(AMPLE, 8);
+    queue.push(visitor(1, 1), (1..=4).map(|part| (part, "one key")).collect(), SPEED).expect("there is room");
+    assert_eq!([Account::Anonymous, Account::Bulk].map(|account| queue.load(account).work), [400, 0]);
+    let two_keys = (1..=4).flat_map(|part| [(part, "two keys"); 2]).collect();
+    queue.push(visitor(2, 1), two_keys, SPEED).expect("there is room");
+    assert_eq!([Account::Anonymous, Account::Bulk].map(|account| queue.load(account).work), [400, 800]);
+}
+
+#[test]
+fn a_slow_server_fills_the_pass_of_each_part() {
+    let mut queue = FairQueue::new(Bounds { time: Duration::from_millis(1), ..AMPLE }, 8);
+    let mut offer = |host| queue.push(client(host, 1), (1..=4).map(|part| (part, "one key")).collect(), SPEED);
+    assert_eq!((1..20).take_while(|host| offer(*host).is_ok()).count(), 8);
+}

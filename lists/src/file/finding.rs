@@ -1,0 +1,121 @@
+//! What can be remarkable about a line, and the warning that it leads to.
+
+use std::fmt;
+
+use crate::{KeyKind, Tally};
+
+/// The most characters of a file that a message quotes.
+const EXCERPT_CHARACTERS: usize = 80;
+
+/// A line or field, and where it is.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub(super) line: usize,
+    pub(super) text: &'a str,
+}
+
+impl fmt::Display for Source<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "line {} ({})", self.line, excerpt(self.text))
+    }
+}
+
+/// The beginning of a text in quotes, without control characters, which a terminal would obey.
+pub(super) fn excerpt(text: &str) -> String {
+    let shown = text.chars().take(EXCERPT_CHARACTERS);
+    let shown: String = shown.map(|character| if character.is_control() { ' ' } else { character }).collect();
+    format!("\"{shown}{}\"", if text.chars().nth(EXCERPT_CHARACTERS).is_some() { "..." } else { "" })
+}
+
+/// What is remarkable about a line. Each leads to one warning, or to a refusal if it is common.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Finding {
+    Invalid,
+    Range,
+    OtherRule,
+    PageRule,
+    OtherRecord,
+    JoinedList,
+    Subdomains,
+    Page,
+    Fragment,
+    AllowedPage,
+    RealAddress,
+    Redirected,
+    Forwarded,
+    BlockingRule,
+    HostBits,
+    Everything,
+    Blanks,
+    UrlAsText,
+    Wallet,
+    OtherLength,
+    Titles,
+    UnevenRow,
+    LongRow,
+}
+
+impl Finding {
+    /// The warning about the lines of a tally.
+    pub(super) fn warning(self, tally: &Tally, kind: KeyKind) -> Option<String> {
+        let (example, advice) = (tally.example.as_ref()?, self.advice(kind));
+        Some(match tally.count {
+            1 => format!("{example}: {advice}"),
+            count => format!("{example} and {} more: {advice}", count - 1),
+        })
+    }
+
+    const fn advice(self, kind: KeyKind) -> &'static str {
+        match self {
+            Self::Invalid => match kind {
+                KeyKind::Text => "skipped, since there is no key or value in the selected column",
+                KeyKind::Hex => "skipped, since this is not a hexadecimal key",
+                KeyKind::Ip => "skipped, since this is not an IP address or a range of them",
+                KeyKind::Host | KeyKind::Domain | KeyKind::Url => {
+                    "skipped, since this is not a name with a dot, an IP address or a URL"
+                }
+            },
+            Self::Range => "skipped, since ranges of addresses (CIDR) need a list of their own, with --keys ip",
+            Self::OtherRule if matches!(kind, KeyKind::Url) => {
+                "skipped, since this Adblock rule does not block a whole domain or page in all cases"
+            }
+            Self::OtherRule => "skipped, since this Adblock rule does not block a whole domain in all cases",
+            Self::PageRule => {
+                "skipped, since this Adblock rule does not block a whole domain; to list its page, use --keys url"
+            }
+            Self::OtherRecord => "skipped, since this rule of a DNS server does not block a name in all cases",
+            Self::JoinedList => {
+                "this looks like another list within the file, and may be misread; give each list its own --from"
+            }
+            Self::Subdomains => "this rule covers subdomains, but only the name itself is listed; use --keys domain",
+            Self::Page => "the whole host is listed, not just this URL; to list only the page, use --keys url",
+            Self::Fragment => {
+                "the whole site is listed, since what follows # is not part of a key; to leave the site out, put its name into \
+                 a file for --allow"
+            }
+            Self::AllowedPage => "the whole host is freed, not just this URL; if that is not meant, remove the line",
+            Self::RealAddress => "the name is listed and the address is not; to list the addresses, use --column 1",
+            Self::Redirected => {
+                "the name is listed, although it is redirected rather than blocked; to leave it out, put it into a file for --allow"
+            }
+            Self::Forwarded => "this forwards the name instead of blocking it, so it counts as an exception",
+            Self::BlockingRule => {
+                "this is a blocking rule, but in an allowlist it frees the name and all below it; if that is meant, put @@ before it"
+            }
+            Self::HostBits => "the address is not the first of its range, and the whole range counts",
+            Self::Everything => "this range has every address of its family; if that is a mistake, remove the line",
+            Self::Blanks => "the key begins or ends with a blank, and is found only with that blank",
+            Self::UrlAsText => {
+                "this URL is found only as it is spelt here, and browsers spell URLs differently; use --keys url"
+            }
+            Self::Wallet => {
+                "this wallet address is valid in upper and lower case, but is found only as it is spelt here; put addresses that \
+                 begin with 0x or bc1 in lower case, both in the file and in lookups"
+            }
+            Self::OtherLength => "the key differs in length from the first one",
+            Self::Titles => "this looks like a title, but is read as a key; to skip it, give --column that title",
+            Self::UnevenRow => "the row has a different number of fields than most, so its columns may be shifted",
+            Self::LongRow => "a quoted field continues in the next line; if a quote is missing, rows are lost",
+        }
+    }
+}

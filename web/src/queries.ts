@@ -1,0 +1,61 @@
+/** Sends the queries of a call, and decrypts their answers. The page can run between any two, which take milliseconds each. */
+
+import type { Call } from "./transport.js";
+import { allOf } from "./waiting.js";
+
+/**
+ * The size of the first request with queries, and of the largest. A server waits only 30 seconds for a request to arrive, so the
+ * size doubles while answers are quick, and halves when they are slow.
+ */
+const REQUEST_BYTES = { first: 1 << 16, most: 1 << 20 };
+const QUICK_ANSWER_MS = 1_000;
+const SLOW_ANSWER_MS = 4_000;
+
+/** Does most of the work for the call's first query while it waits for the server, in case the list is still the same. */
+export async function prepareQuery({ native, deadline }: Call): Promise<void> {
+  await deadline.yield();
+  native.run("prepare_query");
+}
+
+/**
+ * Sends the queries for all keys and dummies, and returns their number. This needs no hint. The parts of a list are one target if
+ * they share queries, and otherwise one each.
+ */
+export async function sendQueries(call: Call): Promise<number> {
+  const counts = call.native.text("begin_queries").split(" ").map(Number);
+  await allOf(counts.map((count, target) => sendToTarget(call, target, count)));
+  return counts.reduce((sum, count) => sum + count);
+}
+
+/** A target gets one request at a time, since a server gives a lone query all its idle cores. */
+async function sendToTarget(call: Call, target: number, queries: number): Promise<void> {
+  let requestBytes = REQUEST_BYTES.first;
+  for (let query = 0; query < queries; query++) {
+    await call.deadline.yield();
+    const waiting = Number(call.native.text("add_query", "", target, requestBytes));
+    if (waiting === 0) continue;
+    const begun = performance.now();
+    await exchange(call, target, waiting);
+    const elapsedMs = performance.now() - begun;
+    if (elapsedMs < QUICK_ANSWER_MS) requestBytes = Math.min(2 * requestBytes, REQUEST_BYTES.most);
+    if (elapsedMs > SLOW_ANSWER_MS) requestBytes = Math.max(requestBytes / 2, REQUEST_BYTES.first);
+  }
+}
+
+/** Sends the requests that are waiting. A server of 0.5 answers only for the first part, which leaves one for each other part. */
+async function exchange({ native, requests }: Call, target: number, waiting: number): Promise<void> {
+  while (waiting > 0) {
+    const send = (): Promise<Uint8Array> => requests.unary("Query", native.run("query_request", "", target));
+    const responses = await allOf(Array.from({ length: waiting }, send));
+    for (const response of responses) waiting = Number(native.text("add_answers", response, target));
+  }
+}
+
+/** Decrypts and checks the answers to this many queries. */
+export async function openAnswers({ native, deadline }: Call, queries: number): Promise<void> {
+  for (let query = 0; query < queries; query++) {
+    if (query > 0) await deadline.yield();
+    native.run("open_answers");
+  }
+  native.run("finish_queries");
+}

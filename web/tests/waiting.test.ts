@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { JSHandle, Page } from "playwright-core";
 import { LocalNode } from "../demo/local-node.js";
 import type { Series } from "../src/index.js";
@@ -18,15 +19,30 @@ const LISTED = "phishing.example";
 const TIMEOUT_MS = 100_000;
 /** The share of the timeout after which a silent request is repeated. */
 const PATIENCE_MS = TIMEOUT_MS / 5;
+/** For each method, the one that a first lookup calls at the same time. */
+const SENT_BESIDE: Record<string, string> = { GetHint: "Query", Query: "GetHint" };
 
 const testbed: Testbed = new Testbed(() => testbed.publish("sites", [LISTED, ...FILLER]), "--public-downloads=sites");
 const { proxy } = testbed;
+
+interface SentRequest {
+  readonly method: string;
+  readonly signal: AbortSignal;
+  /** Whether the package has read the whole response. */
+  isAnswered: boolean;
+}
+
+interface Lookup {
+  abort(): Promise<void>;
+  /** The match, or what the error is. */
+  outcome(): Promise<unknown>;
+}
 
 /** A page whose clock stands still, with a series and the requests that it has begun. */
 class Visitor {
   private constructor(
     readonly page: Page,
-    readonly state: JSHandle<{ series: Series; sent: { method: string; signal: AbortSignal }[] }>,
+    readonly state: JSHandle<{ series: Series; sent: SentRequest[] }>,
   ) {}
 
   static async arrive(context: TestContext): Promise<Visitor> {
@@ -37,10 +53,16 @@ class Visitor {
     await page.clock.pauseAt(Date.now() + 60_000);
     const state = await page.evaluateHandle(
       async ({ path, url, timeoutMs }) => {
-        const sent: { method: string; signal: AbortSignal }[] = [];
-        const record: typeof fetch = (url, options) => {
-          sent.push({ method: `${url}`.split("/").pop() ?? "", signal: options?.signal as AbortSignal });
-          return fetch(url, options);
+        const sent: SentRequest[] = [];
+        const record: typeof fetch = async (url, options) => {
+          const method = `${url}`.split("/").pop() ?? "";
+          const request = { method, signal: options?.signal as AbortSignal, isAnswered: false };
+          sent.push(request);
+          const response = await fetch(url, options);
+          const flush = (): void => {
+            request.isAnswered = true;
+          };
+          return new Response(response.body?.pipeThrough(new TransformStream({ flush })), response);
         };
         const series: Series = (await (await import(path)).connect(url, { fetch: record, timeoutMs })).series("sites");
         return { series, sent };
@@ -50,8 +72,8 @@ class Visitor {
     return new Visitor(page, state);
   }
 
-  /** Begins a lookup, which downloads the list if `exactly` is large. Its outcome is the match, or what the error is. */
-  async begin(exactly = 1): Promise<{ abort(): Promise<void>; outcome(): Promise<unknown> }> {
+  /** Begins a lookup, which downloads the list if `exactly` is large. */
+  async begin(exactly = 1): Promise<Lookup> {
     const lookup = await this.state.evaluateHandle(
       ({ series }, { key, exactly }) => {
         const controller = new AbortController();
@@ -67,6 +89,26 @@ class Visitor {
       abort: () => lookup.evaluate(({ controller }) => controller.abort()),
       outcome: () => lookup.evaluate(({ outcome }) => outcome),
     };
+  }
+
+  /**
+   * Begins a lookup, and returns once it waits only for a method whose calls the proxy holds. Then the clock may jump. An answer
+   * that arrived during the jump would look like that of a slow link, and the page would wait longer for all others.
+   */
+  async beginHeld(method: string, count = 1): Promise<Lookup & { release(): void }> {
+    const { isHeld, release } = hold(method, count);
+    const lookup = await this.begin();
+    await isHeld;
+    const other = SENT_BESIDE[method];
+    while (other && !(await this.#hasAnswer(other))) await sleep(10);
+    return { ...lookup, release };
+  }
+
+  #hasAnswer(method: string): Promise<boolean> {
+    return this.state.evaluate(
+      ({ sent }, method) => sent.some((each) => each.method === method && each.isAnswered),
+      method,
+    );
   }
 
   async lookUp(exactly = 1): Promise<unknown> {
@@ -164,9 +206,7 @@ test("a request that stays silent is sent again with the same bytes", async (con
   for (const method of ["GetShape", "GetHint", "Query"]) {
     proxy.reset();
     const visitor = await Visitor.arrive(context);
-    const { isHeld } = hold(method);
-    const lookup = await visitor.begin();
-    await isHeld;
+    const lookup = await visitor.beginHeld(method);
     await visitor.page.clock.runFor(PATIENCE_MS - 1);
     assert.deepEqual(await visitor.aborted(method), [false]);
     await visitor.page.clock.runFor(2);
@@ -178,14 +218,12 @@ test("a request that stays silent is sent again with the same bytes", async (con
 
 test("a slow answer still counts after the second attempt has failed", async (context) => {
   const visitor = await Visitor.arrive(context);
-  const { isHeld, release } = hold("Query");
-  const lookup = await visitor.begin();
-  await isHeld;
+  const lookup = await visitor.beginHeld("Query");
   proxy.handler = async () => ({ status: 502 });
   const hasFailed = visitor.page.waitForEvent("requestfailed", (request) => request.url().endsWith("Query"));
   await visitor.page.clock.runFor(PATIENCE_MS + 1);
   await hasFailed;
-  release();
+  lookup.release();
   assert.equal(await lookup.outcome(), LISTED);
 });
 
@@ -217,9 +255,7 @@ test("requests that have failed together are repeated one at a time", async (con
 test("a silent server among healthy ones does not use up the budget of extra attempts", async (context) => {
   const visitor = await Visitor.arrive(context);
   for (let turn = 0; turn < 8; turn++) {
-    const { isHeld } = hold("Query");
-    const lookup = await visitor.begin();
-    await isHeld;
+    const lookup = await visitor.beginHeld("Query");
     await visitor.page.clock.runFor(PATIENCE_MS + 1);
     assert.equal((await visitor.aborted("Query")).length, 2 * (turn + 1));
     assert.equal(await lookup.outcome(), LISTED);
@@ -230,9 +266,7 @@ test("servers that answer no query get three extra attempts, and then one for ev
   const visitor = await Visitor.arrive(context);
   const attemptsOfSilentLookup = async (): Promise<number> => {
     const earlier = (await visitor.aborted("Query")).length;
-    const { isHeld } = hold("Query", Number.POSITIVE_INFINITY);
-    const lookup = await visitor.begin();
-    await isHeld;
+    const lookup = await visitor.beginHeld("Query", Number.POSITIVE_INFINITY);
     await visitor.page.clock.runFor(TIMEOUT_MS + 1);
     assert.equal(await lookup.outcome(), "TIMED_OUT");
     return (await visitor.aborted("Query")).length - earlier;

@@ -135,6 +135,11 @@ fn a_delayed_request_does_not_carry_a_later_template() {
 }
 
 #[test]
+fn a_cluster_recovers_if_its_only_voter_is_evicted_while_others_are_promoted() {
+    schedule::run(GUARDS, 253_367, schedule::Log::Quiet).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
+#[test]
 fn a_schedule_is_a_function_of_its_seed() {
     for seed in 0..20 {
         let run = || schedule::run(GUARDS, seed, schedule::Log::Kept).expect("the schedule keeps every invariant").log;

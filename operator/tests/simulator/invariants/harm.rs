@@ -38,7 +38,11 @@ fn a_quorum_stays_ready(
         is_ready || (lags && !observation.showed(world.unready.get(&ordinal).copied()))
     };
     let votes = cluster.voters.contains(&evicted) || cluster.outgoing.contains(&evicted);
-    if !votes || cluster.voters.len() == 1 || cluster.has_majority(|voter| voter != evicted && is_ready(voter)) {
+    // Restarting the only voter always means an outage. If a delayed eviction arrives while others are being promoted, the
+    // outage is the one that was planned, since the old configuration still has only that voter.
+    let was_alone = cluster.outgoing.iter().eq([&evicted]) && !observation.showed(Some(cluster.joint_since));
+    let stays_ready = |voter| voter != evicted && is_ready(voter);
+    if !votes || cluster.voters.len() == 1 || was_alone || cluster.has_majority(stays_ready) {
         return Ok(());
     }
     violated("removals leave a quorum ready", format!("member {evicted} is asked to leave"))

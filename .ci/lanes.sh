@@ -83,7 +83,7 @@ timed test-tools
 status=0 made=()
 # Everything else that compiles comes next, since a compiler would starve the nodes of a test. Cargo locks its target
 # directory, so the second lane has the targets with directories of their own.
-stage 'doctests python-package lint test-constant-time' 'released-callers test-arm web lint-browser test-scripts'
+stage 'doctests python-package lint' 'released-callers test-arm web lint-browser test-scripts test-constant-time'
 # Many of these tests mostly wait.
 stage 'system test-released' 'test-api-server test-charts unit python test-browser test-documentation'
 

@@ -7,7 +7,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, test } from "node:test";
-import type { Browser } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { compressedPackageBytes } from "../bench/size.js";
 import { LocalNode } from "../demo/local-node.js";
 import { Site } from "../demo/site.js";
@@ -46,16 +46,26 @@ after(async () => {
   rmSync(project, { recursive: true });
 });
 
-/** Checks a key on the guide's page, where `connect` gets these arguments, and returns what the page shows. */
-async function check(key: string, ...connectArguments: unknown[]): Promise<string> {
+/** Opens the guide's page, where `connect` gets these arguments. */
+async function openGuide(...connectArguments: unknown[]): Promise<Page> {
   const [, html = ""] = /```html\n(.*?)```/s.exec(GUIDE) ?? [];
   assert.ok(html.includes(GUIDE_URL), "the guide has no page for that address");
   const withKey = html.replace(GUIDE_KEY, `publicKey: "${publicKey}"`);
   writeFileSync(join(project, "index.html"), withKey.replace(GUIDE_URL, JSON.stringify(connectArguments).slice(1, -1)));
   const page = await browser.newPage({ ignoreHTTPSErrors: true });
   await page.goto(site.origin, { waitUntil: "networkidle" });
+  return page;
+}
+
+async function enter(page: Page, key: string): Promise<void> {
   await page.getByRole("textbox").fill(key);
   await page.keyboard.press("Enter");
+}
+
+/** Checks a key on the guide's page, and returns what the page shows. */
+async function check(key: string, ...connectArguments: unknown[]): Promise<string> {
+  const page = await openGuide(...connectArguments);
+  await enter(page, key);
   return page.locator("output:not(:empty)").innerText();
 }
 
@@ -67,6 +77,20 @@ test("the guide's page checks a key before and after the list is replaced", asyn
   assert.equal(await check("phishing.example", `http://${node.webAddress}`), "listed");
   await node.publish("blocklist", ["scam.example"], ...SIGNED);
   assert.equal(await check("phishing.example", `http://${node.webAddress}`), "not listed");
+});
+
+test("the guide's page shows no earlier verdict while it waits for a silent server", async (context) => {
+  const node = new LocalNode();
+  context.after(() => node.stop());
+  await node.start(site.origin);
+  await node.publish("blocklist", ["phishing.example"], ...SIGNED);
+  const page = await openGuide(`http://${node.webAddress}`);
+  context.after(() => page.close());
+  await enter(page, "news.example");
+  await page.getByText("not listed").waitFor();
+  await page.route(`http://${node.webAddress}/**`, () => {});
+  await enter(page, "phishing.example");
+  assert.equal(await page.locator("output").innerText(), "");
 });
 
 test("a page whose origin is not listed is told about --web-origins", async (context) => {

@@ -37,7 +37,15 @@ nameserver $(get '{.spec.clusterIP}' service kube-dns)
 search svc.cluster.local cluster.local
 options ndots:5
 NAMES
-# In a private mount namespace.
-# shellcheck disable=SC2016
-enter unshare --mount --propagation private \
-    sh -c 'mount --bind "$0" /etc/resolv.conf && exec "$@"' "$SILHOUETTE_KIND/resolv.conf" "$@"
+
+# inside COMMAND...: runs it with that name server, in a private mount namespace.
+inside() {
+    # shellcheck disable=SC2016
+    enter unshare --mount --propagation private \
+        sh -c 'mount --bind "$0" /etc/resolv.conf && exec "$@"' "$SILHOUETTE_KIND/resolv.conf" "$@"
+}
+
+# Otherwise each test would wait until its time limit.
+within 60 inside getent ahosts kubernetes.default.svc ||
+    fail "the cluster's name server does not answer at its Service; make kind-down kind-up replaces the cluster"
+inside "$@"

@@ -39,6 +39,9 @@ for node in $(cut -d ' ' -f 1 <<<"$nodes" | uniq); do
   ]
 }
 CONFIGURATION
+    # The plug-in enables this only with a node's first pod. The control plane may never get one, yet the tests reach
+    # Services through it. For IPv6, kind enables forwarding itself.
+    docker exec "$node" sysctl --quiet --write net.ipv4.ip_forward=1
     while read -r other others_pods address; do
         [ "$node" = "$other" ] || docker exec "$node" ip route replace "$others_pods" via "$address" </dev/null
     done <<<"$nodes"

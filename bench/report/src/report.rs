@@ -182,7 +182,7 @@ pub fn two_digits(figure: f64) -> String {
 pub struct Report {
     path: PathBuf,
     rows: Vec<Row>,
-    /// The rows of this run that missed their goals, as printed.
+    /// The rows of this run that missed their goals, and its benchmarks that failed, as printed.
     missed: Vec<String>,
 }
 
@@ -208,6 +208,13 @@ impl Report {
     pub fn check_goals(&self) -> Result<()> {
         ensure!(self.missed.is_empty(), "these goals were missed:\n{}", self.missed.join("\n"));
         Ok(())
+    }
+
+    /// Prints why a benchmark stopped early, and counts that as a missed goal of this run.
+    pub fn note_failure(&mut self, benchmark: &str, error: &anyhow::Error) {
+        let line = format!("{benchmark} failed: {error:#}");
+        eprintln!("{line}");
+        self.missed.push(line);
     }
 
     /// Prints a row, and writes it in the place of an older one of its name.
@@ -315,6 +322,16 @@ mod tests {
         assert!(report.check_goals().is_ok());
         report.add(Row::failed("part", "broken", "s", "it timed out")).expect("written");
         assert!(report.check_goals().expect_err("one has failed").to_string().contains("it timed out"));
+    }
+
+    #[test]
+    fn a_benchmark_that_stopped_early_fails_the_run_with_its_cause() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut report = Report::open(folder.path().join("report.json")).expect("it opens");
+        report.note_failure("Publish", &anyhow::anyhow!("no such file").context("cannot start etcd"));
+        report.add(Row::new("part", "later", "s", 0.5).goal(Bound::AtMost(1.0))).expect("written");
+        let error = report.check_goals().expect_err("one has failed").to_string();
+        assert!(error.ends_with("Publish failed: cannot start etcd: no such file"), "{error}");
     }
 
     #[test]

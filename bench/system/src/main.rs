@@ -28,7 +28,10 @@ mod syncs;
 mod turns;
 mod usage;
 
-use std::path::PathBuf;
+use std::{
+    path::{Path, PathBuf},
+    time::Instant,
+};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Parser, Subcommand};
@@ -67,6 +70,12 @@ enum Command {
         #[arg(long, default_value = LARGE_KEYS, value_parser = parse_keys)]
         keys: u64,
     },
+    #[command(flatten)]
+    One(Benchmark),
+}
+
+#[derive(Debug, Subcommand)]
+enum Benchmark {
     /// Publishing to three nodes, beside etcd.
     Publish {
         #[arg(long, value_name = "FILE")]
@@ -140,6 +149,65 @@ enum Command {
     Load(load::Rates),
 }
 
+impl Benchmark {
+    fn all(etcd: PathBuf, failovers: usize, large_keys: u64, has_graph: bool) -> Result<Vec<Self>> {
+        let keys = parse_keys(MEDIUM_KEYS)?;
+        let mut all = vec![
+            Self::Publish { etcd: etcd.clone() },
+            Self::Step { etcd: etcd.clone() },
+            Self::Growth,
+            Self::Syncs,
+            Self::Large,
+            Self::Cores,
+            Self::Memory,
+            Self::Lookups,
+            Self::Tls,
+            Self::Recovery,
+            Self::Domains,
+            Self::HashedLists,
+            Self::Sizes { keys },
+            Self::Limits,
+            Self::LargeList { keys: large_keys },
+            Self::Crowds { keys },
+            Self::Mirrors,
+            Self::Readers,
+            Self::Failover { etcd, trials: failovers },
+        ];
+        all.extend(has_graph.then_some(Self::Parties));
+        Ok(all)
+    }
+
+    async fn measure(&self, report: &mut Report, graph: Option<&Path>) -> Result<()> {
+        match self {
+            Self::Publish { etcd } => publishing::measure(report, etcd).await,
+            Self::Step { etcd } => iteration::measure(report, etcd).await,
+            Self::Cores => cores::measure(report, graph).await,
+            Self::Parties => parties::measure(report, graph.context("name a graph with --graph")?).await,
+            Self::Memory => memory::measure(report).await,
+            Self::Lookups => lookups::measure(report).await,
+            Self::Tls => {
+                publishing::measure_tls(report).await?;
+                lookups::measure_tls(report).await
+            }
+            Self::Failover { etcd, trials } => failover::measure(report, etcd, *trials).await,
+            Self::Recovery => recovery::measure(report).await,
+            Self::Domains => hashed_lists::measure_domains(report).await,
+            Self::HashedLists => hashed_lists::measure_publishing(report).await,
+            Self::Sizes { keys } => sizes::measure_up_to(report, *keys).await,
+            Self::Limits => limits::measure(report).await,
+            Self::LargeList { keys } => sizes::measure_large(report, *keys).await,
+            Self::Crowds { keys } => crowds::measure(report, *keys).await,
+            Self::Overload { keys } => crowds::measure_overload(report, *keys).await,
+            Self::Mirrors => mirrors::measure(report).await,
+            Self::Readers => readers::measure(report).await,
+            Self::Growth => growth::measure(report).await,
+            Self::Syncs => syncs::measure(report).await,
+            Self::Large => growth::measure_large_round(report).await,
+            Self::Load(rates) => load::measure(report, rates).await,
+        }
+    }
+}
+
 /// Reads a number of keys, which may have an exponent.
 fn parse_keys(text: &str) -> Result<u64> {
     let keys: f64 = text.parse().context("write a number such as 250000 or 1e9")?;
@@ -151,57 +219,17 @@ fn parse_keys(text: &str) -> Result<u64> {
 async fn main() -> Result<()> {
     let Options { report, graph, command, .. } = Options::parse();
     let report = &mut Report::open(report)?;
-    match command {
-        Command::All { etcd, failovers, keys } => {
-            publishing::measure(report, &etcd).await?;
-            iteration::measure(report, &etcd).await?;
-            growth::measure(report).await?;
-            syncs::measure(report).await?;
-            growth::measure_large_round(report).await?;
-            cores::measure(report, graph.as_deref()).await?;
-            if let Some(graph) = &graph {
-                parties::measure(report, graph).await?;
-            }
-            memory::measure(report).await?;
-            lookups::measure(report).await?;
-            publishing::measure_tls(report).await?;
-            lookups::measure_tls(report).await?;
-            recovery::measure(report).await?;
-            hashed_lists::measure_domains(report).await?;
-            hashed_lists::measure_publishing(report).await?;
-            sizes::measure_up_to(report, parse_keys(MEDIUM_KEYS)?).await?;
-            limits::measure(report).await?;
-            sizes::measure_large(report, keys).await?;
-            crowds::measure(report, parse_keys(MEDIUM_KEYS)?).await?;
-            mirrors::measure(report).await?;
-            readers::measure(report).await?;
-            failover::measure(report, &etcd, failovers).await
+    let benchmarks = match command {
+        Command::All { etcd, failovers, keys } => Benchmark::all(etcd, failovers, keys, graph.is_some())?,
+        Command::One(benchmark) => vec![benchmark],
+    };
+    for (number, benchmark) in (1..).zip(&benchmarks) {
+        let (name, begun) = (format!("{benchmark:?}"), Instant::now());
+        eprintln!("benchmark {number} of {}: {name}", benchmarks.len());
+        if let Err(error) = benchmark.measure(report, graph.as_deref()).await {
+            report.note_failure(&name, &error);
         }
-        Command::Publish { etcd } => publishing::measure(report, &etcd).await,
-        Command::Step { etcd } => iteration::measure(report, &etcd).await,
-        Command::Cores => cores::measure(report, graph.as_deref()).await,
-        Command::Parties => parties::measure(report, &graph.context("name a graph with --graph")?).await,
-        Command::Memory => memory::measure(report).await,
-        Command::Lookups => lookups::measure(report).await,
-        Command::Tls => {
-            publishing::measure_tls(report).await?;
-            lookups::measure_tls(report).await
-        }
-        Command::Failover { etcd, trials } => failover::measure(report, &etcd, trials).await,
-        Command::Recovery => recovery::measure(report).await,
-        Command::Domains => hashed_lists::measure_domains(report).await,
-        Command::HashedLists => hashed_lists::measure_publishing(report).await,
-        Command::Sizes { keys } => sizes::measure_up_to(report, keys).await,
-        Command::Limits => limits::measure(report).await,
-        Command::LargeList { keys } => sizes::measure_large(report, keys).await,
-        Command::Crowds { keys } => crowds::measure(report, keys).await,
-        Command::Overload { keys } => crowds::measure_overload(report, keys).await,
-        Command::Mirrors => mirrors::measure(report).await,
-        Command::Readers => readers::measure(report).await,
-        Command::Growth => growth::measure(report).await,
-        Command::Syncs => syncs::measure(report).await,
-        Command::Large => growth::measure_large_round(report).await,
-        Command::Load(rates) => load::measure(report, &rates).await,
-    }?;
+        eprintln!("benchmark {number} took {} s", begun.elapsed().as_secs());
+    }
     report.check_goals()
 }

@@ -33,6 +33,9 @@ use crate::{
 /// The caller's deadline, which also applies to the leader.
 const DEADLINE: &str = "grpc-timeout";
 
+/// About how long a follower takes to notice that the leader's process has ended.
+const DETECTION_TIME: Duration = Duration::from_millis(20);
+
 /// Kinds of traffic to the leader. Each has its own connection: a stream that the leader does not read fills its
 /// connection's window, and calls must not wait behind it.
 #[derive(Debug, Clone, Copy)]
@@ -208,9 +211,18 @@ pub(super) fn translate_status(status: Status) -> Status {
         return Status::with_details(status.code(), status.message(), status.details().to_vec().into());
     }
     if connect_error(&status).is_some() {
-        return ApiError::NoLeader.into();
+        return unreachable_leader();
     }
     if is_outcome_unknown(status.code()) { ApiError::OutcomeUnknown { leader: None }.into() } else { status }
+}
+
+/// `NO_LEADER`, with a short pause. The write may have come just before this node noticed that the leader is gone. Its next
+/// attempt then waits here for the election, which usually ends long before the default pause would.
+fn unreachable_leader() -> Status {
+    let status = Status::from(ApiError::NoLeader);
+    let mut details = status.get_error_details();
+    details.set_retry_info(Some(DETECTION_TIME));
+    Status::with_error_details(status.code(), status.message(), details)
 }
 
 /// Forwards a stream, whose header has already been read, to the leader, and the leader's events back.
@@ -273,6 +285,13 @@ mod tests {
     fn a_leader_that_lost_its_disk_or_is_fenced_is_not_a_leader() {
         assert_eq!(reason(&translate_status(ApiError::Uninitialised.into())), "NO_LEADER");
         assert_eq!(reason(&translate_status(ApiError::Fenced { member: MemberId(1) }.into())), "NO_LEADER");
+    }
+
+    #[test]
+    fn a_write_that_finds_the_leader_gone_may_be_repeated_soon() {
+        let status = translate_status(Status::from_error(Box::new(ConnectError("connection refused".into()))));
+        let pause = status.get_details_retry_info().and_then(|info| info.retry_delay);
+        assert_eq!((status.code(), pause), (Code::Unavailable, Some(Duration::from_millis(20))));
     }
 
     #[test]

@@ -17,7 +17,8 @@ const SIZE: Size = Size { log_pairs: 16, value_bytes: 8 };
 /// Bits of the vectors that portable code may use, which every machine has.
 pub(crate) const PORTABLE: u32 = 128;
 /// Sets of instructions, the bits of their vectors, and the works that have a kernel for them.
-const SETS: [(&str, u32, &[&str]); 2] = [("AVX2", 256, &[ENCODE, HINT, QUERY, ANSWER]), ("AVX-512", 512, &[ANSWER])];
+const SETS: [(&str, u32, &[&str]); 2] =
+    [("AVX2", 256, &[ENCODE, HINT, QUERY, ANSWER]), ("AVX-512 VNNI", 512, &[ANSWER])];
 const ENCODE: &str = "encode";
 const HINT: &str = "hint of";
 const QUERY: &str = "make a query of";

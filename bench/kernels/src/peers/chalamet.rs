@@ -23,6 +23,7 @@ pub struct Figures {
 
 /// Serves pairs and looks some of them up.
 pub fn measure(pairs: &[(Vec<u8>, Vec<u8>)]) -> Result<Figures> {
+    eprintln!("setting up ChalametPIR, which can take a quarter of an hour on two cores");
     let seed = [1; SEED_BYTE_LEN];
     let content: HashMap<&[u8], &[u8]> = pairs.iter().map(|(key, value)| (&key[..], &value[..])).collect();
     let (server, hint, filter) =

@@ -166,6 +166,8 @@ lint: setup python-environment linters ## Check format, lints, types, documentat
 	$(VENV)/bin/ruff format --check $(PYTHON_TOOLS) && $(VENV)/bin/ruff check $(PYTHON_TOOLS)
 	$(VENV)/bin/mypy --strict --exclude /test_ $(PYTHON_TOOLS)
 	$(LINTERS)/shellcheck --external-sources --source-path=SCRIPTDIR:kind:tools $(SCRIPTS)
+	@tools/setup.sh go
+	! "$$(go env GOROOT)/bin/gofmt" -d tools/programs 2>&1 | grep .
 	$(LINTERS)/actionlint -shellcheck $(LINTERS)/shellcheck .github/workflows/*
 	$(LINTERS)/cargo-deny --locked check --hide-inclusion-graph --allow duplicate bans licenses sources
 	PATH="$(LINTERS):$$PATH" $(CARGO) hakari generate --diff

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds a program of programs/list with Go, unless it was built before, and prints its path: build-program.sh CACHE PROGRAM
 #
-# Its version is that of versions.env. The go.mod and go.sum of its module in programs/ pin everything in it.
+# Its version is that of versions.env. The go.mod and go.sum of its module in programs/ pin everything in it. If that folder
+# has a main.go, it replaces the program's own.
 set -euo pipefail
 cache=$1
 program=$2
@@ -33,11 +34,12 @@ build() {
     local pinned total
     . ./go-toolchain.sh
     enter_module "$module"
-    pinned=$(go list -f '{{.Module.Version}}' "$package")
+    pinned=$(go list -find -f '{{.Module.Version}}' "$package")
     if [ "$pinned" != "v$version" ]; then
         echo "programs: tools/programs/$module/go.mod has $pinned, versions.env has v$version; run tools/pin-programs.sh $module" >&2
         exit 1
     fi
+    [ ! -e main.go ] || package=.
     echo "programs: building $program $version with Go" >&2
     total=$(go list -deps "$package" | wc -l | tr -d ' ')
     mkdir -p "${output%/*}"
@@ -52,7 +54,7 @@ build() {
 
 flags="-s -w $(version_flags)"
 # The folder is named after the inputs, so that another version, dependency or flag causes a new build.
-inputs=$({ echo "$flags"; uname -sm; cat programs/go.* "programs/$module"/go.*; } | checksum)
+inputs=$({ echo "$flags"; uname -sm; cat programs/go.* "programs/$module"/*; } | checksum)
 output=$cache/$module-$version-$inputs/$program
 [ -x "$output" ] || build
 echo "$output"

@@ -20,7 +20,7 @@ debug-image: $(if $(COMPILE_IN_DOCKER),,programs)
 	deploy/image/build.sh $(if $(COMPILE_IN_DOCKER),--profile dev,--programs "$(TARGET)/debug")
 
 test-image: debug-image ## Check the image with unoptimised programs, and its assembly for amd64 and arm64
-	deploy/image/check.sh --any-size
+	deploy/image/check.sh
 	deploy/image/check-list.sh
 
 man: build ## Write the manual pages of silhouettectl to ~/.cache/silhouette/target/man

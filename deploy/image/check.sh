@@ -1,20 +1,14 @@
 #!/usr/bin/env bash
-# Checks an image: check.sh [--any-size] [TAG], by default silhouette:VERSION. It runs each program as Kubernetes would, with
-# nothing but a volume to write to. --any-size is for unoptimised programs.
+# Checks an image: check.sh [TAG], by default silhouette:VERSION. It runs each program as Kubernetes would, with nothing but a
+# volume to write to.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/common.sh"
 need jq
 use_engine
 
-# A machine has to pull this much before it can start a pod.
-max_bytes=120000000
-if [ "${1:-}" = --any-size ]; then
-    max_bytes=
-    shift
-fi
 tag=${1:-silhouette:$version}
-docker image inspect "$tag" >/dev/null || fail "usage: check.sh [--any-size] [TAG], with an image that the engine has"
+docker image inspect "$tag" >/dev/null || fail "usage: check.sh [TAG], with an image that the engine has"
 # Programs are searched as bytes.
 export LC_ALL=C
 scratch=$(mktemp -d)
@@ -31,9 +25,7 @@ run_once() { confined --rm "$tag" "$@"; }
 label() { docker image inspect --format "{{index .Config.Labels \"org.opencontainers.image.$1\"}}" "$tag"; }
 
 check_configuration() {
-    local bytes name
-    bytes=$(docker image inspect --format '{{.Size}}' "$tag")
-    [ "$bytes" -le "${max_bytes:-$bytes}" ] || fail "$tag has $bytes bytes, more than $max_bytes"
+    local name
     [ "$(docker image inspect --format '{{.Config.User}}' "$tag")" = "$user:$user" ] || fail "$tag does not run as $user"
     [ "$(label version)" = "$version" ] || fail "$tag says version $(label version), not $version"
     for name in title revision licenses base.name; do

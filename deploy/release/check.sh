@@ -6,6 +6,9 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/common.sh"
 dist=$checkout/dist
+# The programs are most of what a machine has to pull before it can start a pod. The image's own size is not bounded, since it
+# depends on the base, and on how the engine counts.
+max_program_bytes=120000000
 
 # blocks LANGUAGE PAGE [COUNT]: prints the page's code blocks in that language, or only the first COUNT. It reads the
 # whole page, or a command that pipes it in could fail.
@@ -122,6 +125,12 @@ check_images() {
     [[ $images != *[[:space:]]* ]] || fail "the charts and manifests name different images: $images"
 }
 
+check_size() {
+    local bytes
+    bytes=$(cat "${programs[@]/#/$archive/bin/}" | wc -c)
+    [ "$bytes" -le $max_program_bytes ] || fail "the programs take $bytes bytes, more than the limit of $max_program_bytes"
+}
+
 verify_checksums "$dist"
 ! is_port_taken || fail "the examples need port 7601; stop the node that listens there"
 cd "$scratch"
@@ -134,6 +143,7 @@ export PATH=$scratch/$archive/bin:$PATH
 # shellcheck disable=SC2086 # One word per name.
 unset ${!SILHOUETTE*} PYTHONPATH
 
+check_size
 check_images
 check_readme
 check_wheel

@@ -16,6 +16,10 @@ use crate::{
 /// With 10 bytes, a key that is not listed matches one of a few thousand slots with probability below 2^-64.
 pub const DEFAULT_FINGERPRINT_BYTES: usize = 10;
 
+/// In a list with holes, any slot may be one. Salts and buckets are public, so a listed site could search offline for a subdomain
+/// or URL that matches a slot, and would then be "not listed". That takes about 2^29 tries with five bytes, and 2^69 with ten.
+const MIN_FINGERPRINT_BYTES_WITH_HOLES: usize = 10;
+
 /// How many salts a part tries before it takes a layout of its own, with which the list needs a query for each part.
 const SALTS_PER_LAYOUT: usize = 16;
 
@@ -92,6 +96,11 @@ impl ListPlan {
         self.parts.iter().map(|part| PartSize::of(&part.layout)).collect()
     }
 
+    /// The length of its fingerprints, which may be more than was [asked for](List::plan_for).
+    pub const fn fingerprint_bytes(&self) -> usize {
+        self.planner.fingerprint_bytes
+    }
+
     /// What the list will cost.
     pub const fn cost(&self) -> ListCost {
         self.cost
@@ -140,7 +149,8 @@ impl List {
         self.plan_for(fingerprint_bytes, limits, PartQueries::Separate)
     }
 
-    /// Chooses the numbers of parts and buckets that make a new reader's lookup cheapest within the limits.
+    /// Chooses the numbers of parts and buckets that make a new reader's lookup cheapest within the limits. A list with
+    /// exceptions within its entries gets fingerprints of at least ten bytes.
     pub fn plan_for(
         self,
         fingerprint_bytes: usize,
@@ -150,6 +160,11 @@ impl List {
         if !FINGERPRINT_BYTES.contains(&fingerprint_bytes) {
             return Err(FillError::FingerprintBytes(fingerprint_bytes));
         }
+        let fingerprint_bytes = if self.index.has_holes {
+            fingerprint_bytes.max(MIN_FINGERPRINT_BYTES_WITH_HOLES)
+        } else {
+            fingerprint_bytes
+        };
         let loads = array::from_fn(|partition| self.load_of(partition as u8..=partition as u8));
         let has_groups = !matches!(self.kind(), KeyKind::Text | KeyKind::Hex | KeyKind::Host);
         let sizing =

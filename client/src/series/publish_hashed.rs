@@ -179,6 +179,7 @@ impl<'a> PublishHashed<'a> {
 
     /// Sets the length of each key's fingerprint: 5 to 16 bytes, and 10 by default. Five halve the nodes' memory, but a key that
     /// is not listed then matches about once in 200 million lookups. That suits passwords, but not a list that grants access.
+    /// A list with exceptions within its entries gets at least ten, with a warning.
     pub fn fingerprint_bytes(mut self, bytes: u8) -> Self {
         self.publisher.fingerprint_bytes = bytes.into();
         self

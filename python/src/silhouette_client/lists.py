@@ -124,7 +124,10 @@ class HashedListOptions(TypedDict, total=False):
     """Refuses a list with fewer entries. By default, a list is refused if it looks like a failed download."""
 
     fingerprint_bytes: int
-    """From 5 to 16; by default, 10. Fewer save memory and time, but more unlisted keys are found by mistake."""
+    """From 5 to 16; by default, 10. Fewer save memory and time, but more unlisted keys are found by mistake.
+
+    A list with exceptions within its entries gets at least 10, with a warning.
+    """
 
     retention: float
     """Seconds after which the nodes delete the list; by default, they never do."""

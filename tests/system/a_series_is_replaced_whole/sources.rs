@@ -29,6 +29,26 @@ async fn each_source_is_read_in_its_own_form_and_the_allowlist_beats_all() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn short_fingerprints_are_raised_with_a_warning_if_an_exception_lies_within_an_entry() -> Result<()> {
+    let publisher = Publisher::new().await?;
+    for (kind, allowed, asked, expected) in [
+        ("url", "ok.ads.example", 5, 10),
+        ("domain", "ok.ads.example", 9, 10),
+        ("domain", "ok.ads.example", 12, 12),
+        ("domain", "elsewhere.example", 5, 5),
+    ] {
+        let allowlist = publisher.file("allow.txt", allowed)?;
+        let flags = format!("--keys {kind} --allow {allowlist} --fingerprint-bytes {asked} -o json");
+        let published = publisher.publish("evil.example\nads.example\n", &flags).await?;
+        ensure!(published.stderr.contains("have 10 bytes instead of") == (asked != expected), "{published:?}");
+        let list = publisher.cluster.client()?.series("list").newest().await?;
+        ensure!(list.hashed.map(|list| list.fingerprint_bytes) == Some(expected), "{flags}: {published:?}");
+    }
+    publisher.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_source_that_fails_is_empty_or_has_halved_is_named_and_replaces_nothing() -> Result<()> {
     let publisher = Publisher::new().await?;
     let (key, _) = publisher.keygen("list.key").await?;

@@ -85,6 +85,14 @@ impl Publisher {
         let round_limits = RoundLimits { max_value_bytes, max_bytes_per_round };
         let plan = compute(move || list.plan_for(fingerprint_bytes, round_limits, queries));
         let plan = plan.await?.map_err(|error| error_of(&error))?;
+        if plan.fingerprint_bytes() > fingerprint_bytes {
+            self.warn(&format!(
+                "the fingerprints have {} bytes instead of {fingerprint_bytes}, because the list has exceptions within its \
+                 entries: with shorter ones, a listed site could find an address of its own that passes for an exception; use \
+                 the default length for this list",
+                plan.fingerprint_bytes()
+            ));
+        }
         if let Some(warning) = plan.padding_warning() {
             self.warn(&warning);
         }

@@ -33,7 +33,7 @@ pub(super) struct Hashing {
     /// Time after which readers refuse the signature; publish again before then [default: 7d]
     #[arg(long, value_name = "DURATION", value_parser = signature_lifetime, requires_all = ["keys", "sign_with"])]
     valid_for: Option<Duration>,
-    /// Length of each key's fingerprint, 5 to 16; 5 halves the nodes' memory, but an unlisted key then matches on rare occasions [default: 10]
+    /// Length of each key's fingerprint, 5 to 16; 5 halves the nodes' memory, but an unlisted key then matches on rare occasions. A list with exceptions within its entries gets at least 10 [default: 10]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(5..=16), requires = "keys")]
     fingerprint_bytes: Option<u8>,
 }

@@ -179,7 +179,7 @@ impl Mirror {
                 }
                 self.failed_copies.fetch_add(copied.is_err().into(), Ordering::Relaxed);
                 let unwanted = self.change_quietly(|catalogue| catalogue.record(lane, listed.uid, copied));
-                log_dropped(unwanted, "it is no longer missing");
+                log_dropped(unwanted, "it is no longer needed");
             }
         }
     }

@@ -176,13 +176,15 @@ impl Catalogue {
         dropped.into_values().filter_map(|entry| entry.content.into_copy()).collect()
     }
 
-    /// Ends a lane's attempt to copy a round. Drops the copy if the round is no longer missing.
+    /// Ends a lane's attempt to copy a round. Drops the copy if the round is no longer missing, or else the list that stood in for it.
     pub(super) fn record(&mut self, lane: Lane, uid: RoundUid, copied: Result<RoundCopy, String>) -> Option<RoundCopy> {
         self.reserved_bytes.remove(&lane);
         let Some(entry) = self.rounds.get_mut(&uid).filter(|entry| entry.is_missing()) else { return copied.ok() };
         entry.content = copied.map_or_else(|problem| Content::Missing(Some(problem)), Content::Held);
         self.note_completeness();
-        None
+        // A series has at most one stand-in. At the next confirmation its successor may be deleted, and it would be served again.
+        let stand_in = self.rounds.values().find(|entry| entry.is_stand_in && self.is_superseded(entry))?.listed.uid;
+        self.rounds.remove(&stand_in)?.content.into_copy()
     }
 
     fn note_completeness(&mut self) {

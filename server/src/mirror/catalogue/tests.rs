@@ -69,7 +69,8 @@ fn hold(catalogue: &mut Catalogue, number: u8) {
     hold_all(catalogue, &listed(number));
 }
 
-fn hold_all(catalogue: &mut Catalogue, listed: &Listed) {
+/// Returns the ids of the rounds that are dropped.
+fn hold_all(catalogue: &mut Catalogue, listed: &Listed) -> Vec<String> {
     let held = Arc::new(fixture::round(1));
     let round = |uid: &RoundUid| {
         let ready = ReadyRound {
@@ -86,7 +87,7 @@ fn hold_all(catalogue: &mut Catalogue, listed: &Listed) {
         MirroredRound { ready, held: Arc::clone(&held) }
     };
     let copy = RoundCopy { round: round(&listed.uid), parts: listed.parts.iter().map(round).collect() };
-    catalogue.record(Lane::Small, listed.uid, Ok(copy));
+    ids(catalogue.record(Lane::Small, listed.uid, Ok(copy)).as_slice())
 }
 
 fn by_uid(catalogue: &Catalogue, number: u8, now: Instant) -> Option<Result<RoundUid, Reason>> {
@@ -193,8 +194,7 @@ fn a_pruned_list_stands_in_until_a_later_one_is_held() {
     assert_eq!(served(&catalogue), Some(Ok("list/2".to_owned())));
     assert!(catalogue.has_newer_list(&listed(2).id), "it is not marked");
     assert_eq!(served_at(&catalogue, OldLists::Refused, now), Some(Err(Reason::RoundNotHeld)));
-    hold(&mut catalogue, 3);
-    assert_eq!(confirm(&mut catalogue, &[3, 4], now), ["list/2"]);
+    assert_eq!(hold_all(&mut catalogue, &listed(3)), ["list/2"]);
 }
 
 #[test]
@@ -206,8 +206,7 @@ fn the_spare_list_is_not_served_while_an_unchanged_list_replaces_its_twin() {
     assert_eq!(served_at(&catalogue, OldLists::Refused, now), Some(Err(Reason::RoundNotHeld)));
     catalogue.budget_bytes = catalogue.held_bytes();
     assert_eq!(ids(&catalogue.reserve(Lane::Small, uid(3), 1).expect("the spare list makes room")), ["list/1"]);
-    hold(&mut catalogue, 3);
-    assert_eq!(confirm(&mut catalogue, &[1, 3], now), ["list/2"]);
+    assert_eq!(hold_all(&mut catalogue, &listed(3)), ["list/2"]);
 }
 
 #[test]
@@ -266,8 +265,8 @@ fn the_parts_of_a_list_are_served_counted_and_dropped_together() {
 
     assert!(adopt(&mut catalogue, vec![in_parts(6)], now).is_empty(), "the pruned list does not stand in");
     assert_eq!((served(&catalogue), by_uid(&catalogue, 1, now)), (Some(Ok("list/3".to_owned())), Some(Ok(uid(1)))));
-    hold_all(&mut catalogue, &in_parts(6));
-    assert_eq!(adopt(&mut catalogue, vec![in_parts(6), in_parts(9)], now), ["list/3"]);
+    assert_eq!(hold_all(&mut catalogue, &in_parts(6)), ["list/3"]);
+    adopt(&mut catalogue, vec![in_parts(6), in_parts(9)], now);
     assert_eq!(by_uid(&catalogue, 1, now), None);
 
     hold_all(&mut catalogue, &in_parts(9));
@@ -352,11 +351,11 @@ fn the_newest_public_list_stays_until_one_of_the_rebuilt_cluster_is_held_whateve
         assert!(adopt(&mut catalogue, vec![new.clone()], now).is_empty());
         assert_eq!((newest(&catalogue), catalogue.backlog()), (old.uid, 1));
         assert!(catalogue.is_of_earlier_founding(&old.id) && !catalogue.has_newer_list(&new.id));
-        hold_all(&mut catalogue, &new);
+        assert_eq!(hold_all(&mut catalogue, &new), ["list/7"]);
         assert_eq!(newest(&catalogue), new.uid);
-        assert_eq!(adopt(&mut catalogue, vec![new.clone()], now), ["list/7"]);
         assert!(!catalogue.is_of_earlier_founding(&new.id));
         assert_eq!(confirm(&mut catalogue, &[], now), [new.id.as_str()], "the new cluster can delete its own series");
+        assert_eq!(served(&catalogue), None, "the list from before the rebuild is back");
     }
 }
 

@@ -16,8 +16,7 @@ use crate::{
 };
 
 impl State {
-    /// Checks a client's request to delete a round, and returns its command. It is a rollback if the round to be kept is an earlier
-    /// one of the same series.
+    /// Checks a client's request to delete a round, and returns its command.
     pub fn decide_deletion(
         &self,
         uid: RoundUid,
@@ -26,7 +25,7 @@ impl State {
     ) -> Result<Command, Rejection> {
         self.round(uid).ok_or(Rejection::RoundNotFound { uid })?;
         self.check_deletion(uid, unless_in_service, if_kept)?;
-        if let Some(to) = if_kept.filter(|kept| !unless_in_service && self.precedes(*kept, uid)) {
+        if let Some(to) = if_kept.filter(|kept| !unless_in_service && self.is_rollback(uid, *kept)) {
             self.check_rollback(uid, to)?;
             if self.supports(Feature::AtomicSeries) {
                 return Ok(Command::RollBack { from: uid, to });
@@ -49,6 +48,14 @@ impl State {
         } else {
             Command::DeleteRound { uid }
         }
+    }
+
+    /// Whether a published list is to be deleted on condition that an earlier round of its series is kept. Ordinary rounds may have
+    /// such names too.
+    fn is_rollback(&self, deleted: RoundUid, kept: RoundUid) -> bool {
+        // If the call is a repetition, only the round to be kept shows what the series consists of.
+        let round = self.live_round(deleted).or_else(|| self.live_round(kept));
+        self.precedes(kept, deleted) && round.is_none_or(|round| self.list_of(round).is_published_list())
     }
 
     /// Whether two rounds, which may have ended, are in one series and in this order.

@@ -1,5 +1,6 @@
 //! Runs a node or a mirror from startup to shutdown.
 
+mod data_directory;
 mod error;
 mod grpc;
 mod health;
@@ -11,7 +12,7 @@ use std::{future::pending, io, net::SocketAddr, sync::Arc, time::Duration};
 
 pub use error::NodeError;
 use health::HealthReports;
-use observe::{observe, observe_mirror, watch_disk};
+use observe::{observe, observe_mirror};
 use silhouette_proto::v1::Addresses;
 use tokio::{
     net::TcpListener,
@@ -63,7 +64,6 @@ pub async fn run(settings: Settings) -> Result<(), NodeError> {
         watchers.spawn(mirror.follow(access));
     } else {
         watchers.spawn(observe(node.clone(), reports));
-        disk.spawn(watch_disk(node.clone()));
         let opening = node.clone();
         let opened = select! {
             opened = tokio::spawn(async move { opening.open().await }) => opened,
@@ -73,12 +73,13 @@ pub async fn run(settings: Settings) -> Result<(), NodeError> {
                 return Ok(());
             }
         };
-        opened.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))?;
+        let store = opened.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))?;
+        disk.spawn(data_directory::watch(node.clone(), store));
     }
 
     select! {
         error = servers.ended() => return Err(error),
-        Some(Ok(())) = disk.join_next() => return Err(NodeError::DiskHasRoom),
+        Some(Ok(())) = disk.join_next() => return Err(NodeError::StorageRecovered),
         name = signals.next() => tracing::info!(signal = name, "received a signal; shutting down"),
     }
     select! {

@@ -81,6 +81,7 @@ pub struct EncodingSettings {
 #[derive(Clone)]
 pub struct Encodings {
     registry: Arc<EncodingRegistry>,
+    files: Arc<EncodingFiles>,
     damages: Arc<DamageTracker>,
     part_bytes: usize,
     /// The reconciler's task, until it is stopped.
@@ -98,10 +99,10 @@ impl Encodings {
         let (registry, part_bytes) = (Arc::new(EncodingRegistry::default()), settings.part_bytes.max(1));
         let damages = Arc::new(DamageTracker::new(Arc::clone(&settings.observe_damage)));
         let (files, held, found) = (Arc::new(files), Arc::clone(&registry), Arc::clone(&damages));
-        let mut reconciler = EncodingReconciler::new(consensus, files, held, found, settings);
+        let mut reconciler = EncodingReconciler::new(consensus, Arc::clone(&files), held, found, settings);
         reconciler.load();
         let task = AbortOnDropHandle::new(tokio::spawn(reconciler.run()));
-        Ok(Self { registry, damages, part_bytes, reconciler: Arc::new(Mutex::new(Some(task))) })
+        Ok(Self { registry, files, damages, part_bytes, reconciler: Arc::new(Mutex::new(Some(task))) })
     }
 
     /// Removes the encoding files after this member was removed from the cluster and has stopped.
@@ -130,6 +131,15 @@ impl Encodings {
     /// Watches which Ready rounds are damaged on this member and not yet repaired.
     pub fn degraded(&self) -> watch::Receiver<Arc<BTreeMap<RoundUid, DamagedPart>>> {
         self.damages.watch()
+    }
+
+    /// Whether each round that this member has stored still has the file of its encoding, so that a restart would find it. Blocks.
+    pub(crate) fn have_their_files(&self) -> bool {
+        let held = self.held().borrow().clone();
+        held.iter().filter_map(|uid| self.get(*uid)).filter(|round| round.is_stored()).all(|round| {
+            let file = self.files.open_file(round.uid(), round.encoding_digest());
+            file.is_ok_and(|file| file.length() == round.encoding_bytes() as u64)
+        })
     }
 
     /// Size of the parts in which a file is sent to a peer.

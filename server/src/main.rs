@@ -106,14 +106,14 @@ fn main() -> ExitCode {
     if closing.elapsed() >= CLOSING_LIMIT {
         tracing::warn!(limit = ?CLOSING_LIMIT, "the database was still in use when the process ended");
     }
-    if matches!(outcome, Err(NodeError::DiskHasRoom)) {
-        tracing::warn!("the disk has free space again; restarting this node");
+    if matches!(outcome, Err(NodeError::StorageRecovered)) {
+        tracing::warn!("the data directory can be written again; restarting this node");
     }
     // Flush the log first, so that the error is the last line.
     drop(logs);
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(NodeError::DiskHasRoom) => start_again(),
+        Err(NodeError::StorageRecovered) => start_again(),
         Err(error) => complain(FAILED, &error),
     }
 }
@@ -126,7 +126,7 @@ fn start_again() -> ExitCode {
         Ok(program) => Command::new(&program).arg0(name.unwrap_or(program.into())).args(arguments).exec(),
         Err(error) => error,
     };
-    complain(FAILED, &format_args!("{}: {error}", NodeError::DiskHasRoom))
+    complain(FAILED, &format_args!("{}: {error}", NodeError::StorageRecovered))
 }
 
 /// Ignores errors: a reader that has seen enough, such as `head`, closes the pipe.

@@ -17,7 +17,8 @@
 //! * a round's secrets (pairs, cell seeds, digests of publications) are stored in the database, in log and state alike,
 //!   only encrypted with that key;
 //! * the replicated state and the index up to which it was applied are written together;
-//! * whatever a start reads is checked while the member runs.
+//! * whatever a start reads is checked while the member runs;
+//! * a directory that was moved is never created again at its old path.
 
 mod chunks;
 mod database;
@@ -25,6 +26,7 @@ mod disk_space;
 mod error;
 pub mod fence;
 mod files;
+mod held_directory;
 mod identity;
 mod integrity;
 mod journal;
@@ -42,7 +44,9 @@ use database::{Database, Family};
 pub use disk_space::DiskSpace;
 pub(crate) use disk_space::check_room;
 pub use error::StorageError;
-pub(crate) use files::{ensure_directory, forget_cached, make_private, sync_directory};
+pub(crate) use error::may_pass;
+pub(crate) use files::{ensure_subdirectory, forget_cached, make_private, sync_directory};
+pub(crate) use held_directory::HeldDirectory;
 pub use identity::Identity;
 pub(crate) use integrity::Repair;
 pub(crate) use keys::Keyring;

@@ -5,9 +5,9 @@ use std::num::NonZeroU32;
 use super::{effective::EffectiveConfiguration, origin::Origin, sections::LimitsSection};
 use crate::process::Allowance;
 
-/// Files that a node has open in addition to incoming connections: 256 tables of the database, its logs, keys,
-/// encodings and their transfers, and its own connections to other members.
-pub(super) const OWN_FILES: u64 = 384;
+/// Files that a node has open in addition to incoming connections: 256 tables of the database; 128 that the integrity check
+/// opens a second time, which hold several GiB; and its logs, keys, encodings, transfers and connections to other members.
+pub(super) const OWN_FILES: u64 = 512;
 
 /// Extra connections to the client address, beyond its limit, for calls that must always be answered.
 pub(crate) const RESERVED_CONNECTIONS: u32 = 64;

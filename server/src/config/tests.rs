@@ -250,7 +250,7 @@ fn ample_resources_lower_no_limit() {
 
 #[test]
 fn connections_fit_into_the_files_that_may_be_open() {
-    for files in [600, 1_024, 4_096, 5_631] {
+    for files in [728, 1_024, 4_096, 5_759] {
         let effective = fitted(files, 8 << 30);
         let limits = &effective.configuration.limits;
         let connections = [limits.connections, limits.peer_connections, limits.http_connections];
@@ -260,7 +260,7 @@ fn connections_fit_into_the_files_that_may_be_open() {
         let printed = effective.annotated_yaml();
         let line = format!(
             "  connections: {}  # lowered from 4096 (default): this process may open {files} files but needs \
-             5632 (ulimit -Hn)\n",
+             5760 (ulimit -Hn)\n",
             limits.connections
         );
         assert!(printed.contains(&line), "{line:?} is missing:\n{printed}");
@@ -286,7 +286,7 @@ fn public_downloads_leave_most_memory_and_connections_to_lookups() {
         (limits.anonymous_downloads.get(), limits.web_connections.get())
     };
     assert_eq!([places(524_288, 8 << 30), places(524_288, 1 << 30)], [(128, 2_048), (32, 2_048)]);
-    assert_eq!(places(1_024, 8 << 30), (32, 128));
+    assert_eq!(places(1_024, 8 << 30), (24, 99));
 }
 
 #[test]

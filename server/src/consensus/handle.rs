@@ -394,6 +394,11 @@ impl Consensus {
         finished.await.ok();
     }
 
+    /// Stops serving and writing, as after a failed write. The first fault stays.
+    pub(crate) fn stop_serving(&self, fault: String) {
+        self.send(Input::Fault(fault));
+    }
+
     /// Stops the threads, fails pending calls, and flushes the database.
     pub async fn stop(self) {
         self.send(Input::Stop);

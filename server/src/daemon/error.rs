@@ -63,10 +63,9 @@ pub enum NodeError {
         /// What could not be written.
         source: StorageError,
     },
-    /// The member stopped because its disk was full, and the disk now has free space. A restart reads the state from
-    /// disk again.
-    #[error("the disk has free space again; this node must be restarted")]
-    DiskHasRoom,
+    /// The member stopped because it could not write, and the cause has passed. A restart reads the state from disk again.
+    #[error("the data directory can be written again; this node must be restarted")]
+    StorageRecovered,
     /// The data directory cannot be used.
     #[error(
         "data directory {}: {source}; if the other members are healthy (see silhouettectl cluster status), replace \

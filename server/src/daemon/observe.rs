@@ -1,4 +1,4 @@
-//! Monitors the node itself: its readiness, gRPC health and disk, and whether it is still a member.
+//! Monitors the node itself: its readiness and gRPC health, and whether it is still a member.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,7 +8,7 @@ use std::{
 
 use futures::future::join_all;
 use tokio::{
-    task::{block_in_place, spawn_blocking},
+    task::block_in_place,
     time::{MissedTickBehavior, interval, sleep, timeout},
 };
 
@@ -86,30 +86,6 @@ pub(crate) async fn ask_leader(node: NodeHandle, consensus: Consensus) {
     }
 }
 
-/// Periodically tests whether the disk is writable, and maintains the reserved space on it. Returns only if the member
-/// has stopped because the disk was full and there is now enough space for a restart.
-pub(crate) async fn watch_disk(node: NodeHandle) {
-    let mut clock = interval(node.settings().configuration.readiness.disk_interval);
-    clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        clock.tick().await;
-        let Ok(store) = node.store() else { continue };
-        let fault =
-            node.member_in_any_condition().and_then(|member| member.consensus.status().borrow().storage_fault.clone());
-        let try_disk = move || {
-            let can_restart = fault.is_some_and(|fault| store.make_room_to_restart(&fault));
-            store.maintain_reserve();
-            (store.check_writable(), can_restart)
-        };
-        match spawn_blocking(try_disk).await {
-            Ok((Ok(()), true)) => return,
-            Ok((Ok(()), false)) => node.set_disk_fault(None),
-            Ok((Err(error), _)) => node.set_disk_fault(Some(error.to_string())),
-            Err(error) => node.set_disk_fault(Some(format!("cannot test the disk: {error}"))),
-        }
-    }
-}
-
 /// Finds out whether this member was removed while it was offline, since its own log would not contain the removal.
 pub(crate) async fn detect_removal(consensus: Consensus) {
     let (mut heard, transport) = (consensus.transport().removed(), consensus.transport());
@@ -162,7 +138,8 @@ impl NodeHandle {
         let (disk_fault, draining) = (self.disk_fault(), self.is_draining());
         if let Lifecycle::Member(_, member) = &lifecycle {
             let observation = observe_member(member, self.confirmation());
-            return Observation { disk_fault: observation.disk_fault.or(disk_fault), draining, ..observation };
+            // What is wrong with the disk now explains more than the write that failed because of it.
+            return Observation { disk_fault: disk_fault.or(observation.disk_fault), draining, ..observation };
         }
         let membership = match lifecycle {
             Lifecycle::Starting | Lifecycle::Mirror(_) => Membership::Starting,

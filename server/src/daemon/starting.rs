@@ -25,7 +25,7 @@ const DEV_CLUSTER: &str = "dev";
 
 impl NodeHandle {
     /// Opens the data directory and, if it belongs to a member, runs the member.
-    pub(crate) async fn open(&self) -> Result<(), NodeError> {
+    pub(crate) async fn open(&self) -> Result<Arc<Store>, NodeError> {
         let directory = self.settings().data_dir.clone();
         let node_error = || NodeError::storage(directory.clone());
         let store = Arc::new(block_in_place(|| Store::open(&directory)).map_err(node_error())?);
@@ -37,21 +37,20 @@ impl NodeHandle {
                 let cluster = ClusterId::try_from(DEV_CLUSTER.to_owned()).expect("the name is a cluster's");
                 block_in_place(|| self.create_cluster(&store, instance, cluster, 1, LATEST_VERSION))
                     .map_err(node_error())?;
-                self.run_member(store, &mut tasks).await.map_err(node_error())
+                self.run_member(Arc::clone(&store), &mut tasks).await.map_err(node_error())?;
             }
             Identity::Uninitialised { instance } => {
                 tracing::info!(%instance, "not in a cluster yet; waiting for silhouettectl cluster create or add");
-                self.enter(Lifecycle::Uninitialised(store));
-                Ok(())
+                self.enter(Lifecycle::Uninitialised(Arc::clone(&store)));
             }
             Identity::Member { removed: true, id, cluster, .. } => {
                 tracing::warn!(member = %id, %cluster, "this member was removed from its cluster and does not run");
                 block_in_place(|| destroy_secrets(&store));
-                self.enter(Lifecycle::Removed(store, id));
-                Ok(())
+                self.enter(Lifecycle::Removed(Arc::clone(&store), id));
             }
-            Identity::Member { .. } => self.run_member(store, &mut tasks).await.map_err(node_error()),
+            Identity::Member { .. } => self.run_member(Arc::clone(&store), &mut tasks).await.map_err(node_error())?,
         }
+        Ok(store)
     }
 
     /// Makes this uninitialised node the only voter of a new cluster with this version, and runs the member. Idempotent

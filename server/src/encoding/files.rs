@@ -31,7 +31,7 @@ use super::{
 };
 use crate::{
     ids::{Digest, RoundUid},
-    storage::{Keyring, StorageError, check_room, ensure_directory, make_private, sync_directory},
+    storage::{HeldDirectory, Keyring, StorageError, check_room, ensure_subdirectory, make_private, sync_directory},
 };
 
 /// Suffix of files that are still being written.
@@ -49,6 +49,7 @@ const MAX_DAMAGED_BYTES: u64 = 1 << 30;
 
 pub(super) struct EncodingFiles {
     directory: PathBuf,
+    data_directory: HeldDirectory,
     keys: Arc<Keyring>,
     /// Whether files are encrypted. Locked while a file is written, so that no plaintext file appears after the change.
     encrypts: RwLock<bool>,
@@ -67,7 +68,8 @@ impl EncodingFiles {
             directory.parent().map_or(Ok(()), sync_directory)
         };
         make().map_err(StorageError::file("make", &directory))?;
-        let files = Self { directory, keys, encrypts: RwLock::new(false), writes: AtomicU64::new(0) };
+        let data_directory = HeldDirectory::open(directory.parent().unwrap_or(&directory))?;
+        let files = Self { directory, data_directory, keys, encrypts: RwLock::new(false), writes: AtomicU64::new(0) };
         for path in files.list()? {
             if path.to_string_lossy().ends_with(UNFINISHED) {
                 fs::remove_file(&path).map_err(StorageError::file("remove", path))?;
@@ -148,18 +150,21 @@ impl EncodingFiles {
         let number = self.writes.fetch_add(1, Ordering::Relaxed);
         let (path, unfinished) = (self.path(digest), self.directory.join(format!("{digest}.{number}{UNFINISHED}")));
         let write = || {
-            ensure_directory(&self.directory)?;
+            ensure_subdirectory(&self.directory)?;
             let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
             fill(&mut file)?;
             file.sync_all()?;
             fs::rename(&unfinished, &path)?;
             sync_directory(&self.directory)
         };
+        self.data_directory.check_not_moved()?;
         write().map_err(|error| {
             // Frees the disk space, which may be what is missing. If this fails, the next start tries again.
             fs::remove_file(&unfinished).ok();
             StorageError::file("write", &path)(error)
-        })
+        })?;
+        // A file in another directory must not count as stored, or the round's pairs would be erased.
+        self.data_directory.check_not_moved()
     }
 
     /// Reads the file with this digest, without checking the digest. Decrypts on up to `threads` threads.

@@ -24,7 +24,7 @@ use super::{
     fetcher::{Arrival, Fetcher},
     files::EncodingFiles,
     held::EncodingRegistry,
-    rehash::{IntegrityCheck, keep_storage_intact, rehash},
+    rehash::{IntegrityCheck, rehash},
     unstored::UnstoredEncodings,
     work::{Lane, LocalEncodings, PhaseView, SealingId, View, Work, decide, settled, view},
 };
@@ -144,8 +144,6 @@ impl EncodingReconciler {
         let (registry, files) = (Arc::clone(&self.registry), Arc::clone(&self.files));
         let (interval, observe) = (self.settings.rehash_interval, Arc::clone(&self.settings.observe_rehash));
         helpers.spawn(rehash(registry, files, interval, observe, found));
-        let (store, observe) = (Arc::clone(self.consensus.store()), Arc::clone(&self.settings.observe_damage));
-        helpers.spawn(keep_storage_intact(store, interval, observe));
         helpers.spawn(encrypt_stored(self.consensus.clone(), Arc::clone(&self.files)));
         let (mut applied, mut destroyed) = (self.consensus.applied(), self.consensus.keys_destroyed());
         loop {

@@ -1,5 +1,4 @@
-//! Hashes held rounds again from time to time: the hint and matrix in memory, and both files. Likewise
-//! checks the rest of the data directory.
+//! Hashes held rounds again from time to time: the hint and matrix in memory, and both files.
 //!
 //! The data in memory answers queries now; the files are needed after a restart. Only one round is checked at a time,
 //! slowly, so that queries are hardly affected.
@@ -10,27 +9,18 @@ use blake3::Hasher;
 use futures::FutureExt as _;
 use silhouette_pir::{hint_hasher, okvs::file_hasher};
 use tokio::{
-    sync::{Notify, mpsc},
+    sync::mpsc,
     task::{JoinError, spawn_blocking},
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep, sleep_until},
 };
-use tokio_util::sync::CancellationToken;
 
-use super::{
-    DamageObserver, DamagedPart, HeldRound, files::EncodingFiles, held::EncodingRegistry, stored_file::StoredFile,
-};
-use crate::{
-    ids::{Digest, RoundUid},
-    storage::{Repair, Store},
-};
+use super::{HeldRound, files::EncodingFiles, held::EncodingRegistry, stored_file::StoredFile};
+use crate::ids::{Digest, RoundUid};
 
 /// Bytes hashed at a time, which takes about a millisecond of one core ...
 const PIECE_BYTES: usize = 1 << 20;
 /// ... and the pause after them. Together: 3 % of one core, 32 MiB per second.
 const PIECE_PAUSE: Duration = Duration::from_millis(31);
-
-/// How soon a node notices that a file was removed. Until then, new keys and entries go to a file that has no name.
-const LOST_FILE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of checking one round.
 pub(super) struct IntegrityCheck {
@@ -75,41 +65,6 @@ pub(super) async fn rehash(
             }
         }
     }
-}
-
-/// Checks and repairs the rest of the data directory every `interval`, and at once if a file is gone.
-pub(super) async fn keep_storage_intact(store: Arc<Store>, interval: Duration, observe: DamageObserver) {
-    let observe = move |repair| match repair {
-        Repair::Key => observe(DamagedPart::Key),
-        Repair::File => observe(DamagedPart::StorageFile),
-    };
-    let (repaired, stop) = (Notify::new(), CancellationToken::new());
-    // Otherwise a long check would keep the database open after the member has stopped.
-    let _stop_when_dropped = stop.clone().drop_guard();
-    let watch = async {
-        loop {
-            sleep(LOST_FILE_INTERVAL).await;
-            let (store, observe) = (Arc::clone(&store), observe.clone());
-            if spawn_blocking(move || store.needs_repair() && store.repair_files(observe)).await.unwrap_or(false) {
-                // Whatever has removed a file may have removed tables too.
-                repaired.notify_one();
-            }
-        }
-    };
-    let check = async {
-        loop {
-            timeout(interval.max(PIECE_PAUSE), repaired.notified()).await.ok();
-            let (store, observe, stop) = (Arc::clone(&store), observe.clone(), stop.clone());
-            let check = spawn_blocking(move || {
-                store.repair_files(&observe);
-                store.check_database(&stop, &observe);
-            });
-            if check.await.is_ok() {
-                tracing::info!("checked the data directory");
-            }
-        }
-    };
-    tokio::join!(watch, check);
 }
 
 impl IntegrityCheck {

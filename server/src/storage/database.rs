@@ -1,6 +1,7 @@
 //! The `RocksDB` database and its column families; every write goes through here.
 
 mod check;
+mod log_files;
 
 use std::{
     fs::{self, File},
@@ -15,7 +16,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use check::LogFiles;
+use log_files::LogFiles;
 use parking_lot::Mutex;
 use rocksdb::{
     BlockBasedOptions, BoundColumnFamily, Cache, ColumnFamilyDescriptor, DBCompressionType, DBPinnableSlice,
@@ -23,7 +24,7 @@ use rocksdb::{
     properties::{self, PropName},
 };
 
-use super::{StorageError, disk_space::Reserve};
+use super::{HeldDirectory, StorageError, disk_space::Reserve};
 
 /// Bytes that a column family gathers in memory before it writes a file.
 const WRITE_BUFFER_BYTES: usize = 16 << 20;
@@ -110,6 +111,7 @@ pub(super) type SyncObserver = Arc<dyn Fn(Duration) + Send + Sync>;
 
 pub(super) struct Database {
     rocks: DBWithThreadMode<MultiThreaded>,
+    pub(super) directory: HeldDirectory,
     reserve: Arc<Reserve>,
     pub(super) observer: OnceLock<SyncObserver>,
     /// The write-ahead log, as it was when it was last found intact.
@@ -166,9 +168,10 @@ impl Database {
             DBWithThreadMode::open_cf_descriptors(&options, path, families).map_err(StorageError::database("open"))?;
         Ok(Self {
             rocks,
+            directory: HeldDirectory::open(path)?,
             reserve,
             observer: OnceLock::new(),
-            log_files: Mutex::new(check::list_log_files(path).map_err(StorageError::file("list", path))?),
+            log_files: Mutex::new(log_files::list(path, 0).map_err(StorageError::file("list", path))?),
             is_damaged: AtomicBool::new(false),
             #[cfg(test)]
             fail_writes: AtomicBool::new(false),
@@ -237,6 +240,7 @@ impl Database {
 
     /// Writes everything in memory to tables, and begins a new write-ahead log and a new manifest.
     pub(super) fn flush(&self) -> Result<(), StorageError> {
+        self.directory.check_not_moved()?;
         // Only a column family with changes begins a new log. It goes first, so that no other writes to the old log after its flush.
         self.rocks.delete_cf(&self.family(Family::Raft), UNUSED_KEY).map_err(StorageError::database("flush"))?;
         let others = Family::ALL.into_iter().filter(|family| *family != Family::Raft);

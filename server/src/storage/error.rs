@@ -12,6 +12,9 @@ use crate::{
 /// Pause before retrying to open a file after there were too many open files.
 const FILES_PAUSE: Duration = Duration::from_millis(50);
 
+/// `silhouettectl cluster status` chooses its advice by these words.
+const MOVED: &str = "was moved, unmounted or replaced";
+
 /// Why the data directory cannot be opened, read or written.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -26,6 +29,9 @@ pub enum StorageError {
         /// The operating system's error.
         source: io::Error,
     },
+    /// The path of an open directory no longer leads to it.
+    #[error("{directory} {MOVED} while this node was running; only the original has all acknowledged writes")]
+    Moved { directory: PathBuf },
     /// A file operation failed.
     #[error("cannot {action} {path}: {source}")]
     File {
@@ -66,7 +72,8 @@ pub enum StorageError {
     /// Synced writes are gone, for example because the database's write-ahead log is damaged.
     #[error(
         "the log ends at entry {last}, but this member has confirmed entry {confirmed} and its vote of term {term} to \
-             others: its disk has lost synced writes"
+             others: db/*.log was removed or truncated, the database was replaced by an older copy, or its disk has lost \
+             synced writes"
     )]
     LogCut {
         /// Index of the last entry.
@@ -169,6 +176,12 @@ pub(super) fn means_full_disk(error: &str) -> bool {
     ["No space left on device", "Disk quota exceeded", "Disc quota exceeded"].iter().any(|words| error.contains(words))
 }
 
+/// Whether an error text is about a moved directory, or about a failed call to the operating system as Rust or `RocksDB` words it.
+/// The cause of such an error may pass, unlike that of damaged data or a broken invariant.
+pub(crate) fn may_pass(error: &str) -> bool {
+    [MOVED, "(os error ", "IO error"].iter().any(|words| error.contains(words))
+}
+
 /// Retries an operation that needs to open a file for as long as there are too many open files.
 pub(super) fn retry_on_file_limit<T>(attempt: impl Fn() -> Result<T, StorageError>) -> Result<T, StorageError> {
     let mut has_warned = false;
@@ -198,6 +211,16 @@ mod tests {
             |errno| StorageError::file("write", "keys/a")(io::Error::from_raw_os_error(errno as i32)).to_string();
         assert!([Errno::ENOSPC, Errno::EDQUOT].map(message).iter().all(|error| means_full_disk(error)));
         assert!(!means_full_disk(&message(Errno::EIO)));
+    }
+
+    #[test]
+    fn failed_writes_and_moves_may_pass_but_lost_writes_do_not() {
+        let errors = [
+            StorageError::file("write", "keys/slots")(Errno::EROFS.into()),
+            StorageError::Moved { directory: "data".into() },
+            StorageError::LogCut { last: LogIndex(1), confirmed: LogIndex(2), term: Term(1) },
+        ];
+        assert_eq!(errors.map(|error| may_pass(&error.to_string())), [true, true, false]);
     }
 
     #[test]

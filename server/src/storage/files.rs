@@ -16,7 +16,7 @@ const PRIVATE: u32 = 0o700;
 
 /// Creates a directory durably if it is missing, accessible only to its owner. An existing one, such as the root of a
 /// volume, keeps its mode.
-pub(crate) fn ensure_directory(directory: &Path) -> io::Result<()> {
+pub(super) fn ensure_directory(directory: &Path) -> io::Result<()> {
     let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
     let missing: Vec<&Path> = directory.ancestors().take_while(is_missing).collect();
     if missing.is_empty() {
@@ -29,6 +29,14 @@ pub(crate) fn ensure_directory(directory: &Path) -> io::Result<()> {
     // A directory's name is stored in its parent.
     let above = missing.iter().filter_map(|made| made.parent());
     above.map(|above| if above.as_os_str().is_empty() { Path::new(".") } else { above }).try_for_each(sync_directory)
+}
+
+/// Like [`ensure_directory`], for a folder in the data directory. Fails if that is missing too, since it may have been moved.
+pub(crate) fn ensure_subdirectory(directory: &Path) -> io::Result<()> {
+    match DirBuilder::new().mode(PRIVATE).create(directory) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        created => created.and_then(|()| directory.parent().map_or(Ok(()), sync_directory)),
+    }
 }
 
 /// Creates a directory if it is missing, and denies access to everyone but its owner. A directory stays as it is if it

@@ -6,7 +6,13 @@ use std::fmt;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use super::{Identity, StorageError, Store, files::ensure_directory, identity, store::LOCK_FILE, watermark};
+use super::{
+    Identity, StorageError, Store,
+    files::ensure_directory,
+    identity,
+    store::{LOCK_FILE, lock},
+    watermark,
+};
 
 /// What was damaged, and is written again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,39 +52,63 @@ impl Store {
         (damage.files() > 0 && !matches!(self.identity(), Identity::Member { removed: true, .. })).then_some(damage)
     }
 
-    /// Whether a file is gone, or the last repair has failed. This reads no file, so it can be called often. Blocks.
+    /// Fails if the data directory or its database was moved. Blocks.
+    ///
+    /// If a copy has taken the directory's place, its watermark is as old as its log, so it would start as this member without
+    /// the latest writes. It gets the current watermark, which prevents that.
+    pub(crate) fn guard_against_move(&self) -> Result<(), StorageError> {
+        let is_copy = |found: Identity| found.instance() == self.identity().instance();
+        self.directory.check_not_moved().inspect_err(|_| {
+            if Identity::read(self.directory()).ok().flatten().is_some_and(is_copy)
+                && let Ok(_lock) = lock(self.directory())
+                && let Err(error) = self.log().watermark().write_to_copy()
+            {
+                tracing::warn!(%error, "cannot prevent an older copy of the data directory from starting");
+            }
+        })?;
+        self.database().directory.check_not_moved()
+    }
+
+    /// Whether a file is gone, or the last repair has failed. This reads only a few bytes, so it can be called often. Blocks.
     pub(crate) fn needs_repair(&self) -> bool {
         let has_failed = !self.damage.lock().failed_repairs.is_empty();
         has_failed
             || [LOCK_FILE, identity::FILE, watermark::FILE].iter().any(|name| !self.directory().join(name).exists())
-            || self.keyring().is_detached()
+            || self.keyring().has_lost_file()
             || self.database().has_lost_log()
     }
 
     /// Writes the small files again where they differ from memory, and replaces a lost write-ahead log. Returns whether that
-    /// has succeeded. Blocks.
+    /// has succeeded. Repairs nothing after a move. Blocks.
     pub(crate) fn repair_files(&self, observe: impl Fn(Repair)) -> bool {
-        let directory = self.directory();
+        if self.guard_against_move().is_err() {
+            return false;
+        }
         let note = |file, repaired: Result<bool, StorageError>| {
             if repaired? {
                 note_repair(file, &observe);
             }
             Ok(())
         };
-        let outcomes = [
-            ensure_directory(directory).map_err(StorageError::file("create", directory)),
-            note("lock", self.repair_lock()),
-            // Before the identity: without these two, a member could start that has lost its log, or is fenced.
-            note("watermark", self.log().watermark().repair()),
-            note("fence", self.repair_fence()),
-            note("identity", self.repair_identity()),
-            self.keyring().repair(self.encoding_keys(), |uid| {
-                tracing::error!(%uid, "a stored key of a round is damaged; writing it again");
-                observe(Repair::Key);
-            }),
-            note("write-ahead log", self.repair_log()),
-        ];
-        let mut errors: Vec<_> = outcomes.into_iter().filter_map(Result::err).collect();
+        let repair_contents = || {
+            [
+                // Before the identity: without these two, a member could start that has lost its log, or is fenced.
+                note("watermark", self.log().watermark().repair()),
+                note("fence", self.repair_fence()),
+                note("identity", self.repair_identity()),
+                self.keyring().repair(self.encoding_keys(), |uid| {
+                    tracing::error!(%uid, "a stored key of a round is damaged; writing it again");
+                    observe(Repair::Key);
+                }),
+                note("write-ahead log", self.repair_log()),
+            ]
+        };
+        // Without the lock, the directory at this path could be another node's.
+        let mut errors = match self.directory.restore(ensure_directory).and_then(|()| note("lock", self.repair_lock()))
+        {
+            Ok(()) => repair_contents().into_iter().filter_map(Result::err).collect(),
+            Err(error) => vec![error],
+        };
         let has_succeeded = errors.is_empty();
         errors.retain(|error| !error.is_too_many_open_files());
         record(&self.damage, |damage| &mut damage.failed_repairs, &errors);
@@ -89,25 +119,32 @@ impl Store {
         if self.database().has_lost_log() { self.database().renew_files().map(|()| true) } else { Ok(false) }
     }
 
-    /// Reads the database's tables, and writes its other files again. Blocks, for long if there are many pairs.
-    pub(crate) fn check_database(&self, stop: &CancellationToken, observe: impl Fn(Repair)) {
-        // Before the flush, which may start a compaction.
-        let mut errors = self.database().check_tables(stop);
-        if stop.is_cancelled() {
-            return;
+    /// Reads the database's tables, and writes nothing. Returns whether the check could be made. Blocks, for long if there are
+    /// many pairs.
+    pub(crate) fn check_tables(&self, stop: &CancellationToken) -> bool {
+        let errors = self.database().check_tables(stop);
+        errors.inspect(|errors| record(&self.damage, |damage| &mut damage.unreadable_tables, errors)).is_some()
+    }
+
+    /// Like [`Store::check_tables`], and then writes the database's other files again.
+    pub(crate) fn check_database(&self, stop: &CancellationToken, observe: impl Fn(Repair)) -> bool {
+        // Before the flush, which may start a compaction. If file descriptors are short, that flush would stop the member.
+        let Some(mut errors) = self.database().check_tables(stop) else { return false };
+        match self.database().renew_files() {
+            Ok(()) if errors.is_empty() => self.database().merge_small_tables(),
+            Ok(()) => {}
+            Err(error) => {
+                tracing::warn!(%error, "cannot replace the database's write-ahead log, so damage to it would remain");
+            }
         }
-        if let Err(error) = self.database().renew_files() {
-            tracing::warn!(%error, "cannot replace the database's write-ahead log, so damage to it would remain");
-        }
-        if errors.as_ref().is_some_and(|errors| !errors.is_empty()) {
-            errors = self.database().check_tables(stop).or(errors);
-            if errors.as_ref().is_some_and(Vec::is_empty) {
+        if !errors.is_empty() {
+            errors = self.database().check_tables(stop).unwrap_or(errors);
+            if errors.is_empty() {
                 note_repair("database manifest", &observe);
             }
         }
-        if let Some(errors) = errors {
-            record(&self.damage, |damage| &mut damage.unreadable_tables, &errors);
-        }
+        record(&self.damage, |damage| &mut damage.unreadable_tables, &errors);
+        true
     }
 }
 

@@ -118,10 +118,11 @@ impl KeySlots {
         self.blocks.lock().used.contains_key(&name)
     }
 
-    /// Whether the open file has been removed or replaced, so that a restart would not find what is written to it.
-    pub(super) fn is_detached(&self) -> bool {
-        let Some(file) = self.blocks.lock().file.clone() else { return false };
-        is_detached(&file, &self.path)
+    /// Whether the open file has been removed, replaced or truncated, so that a restart would not find all keys.
+    pub(super) fn is_lost(&self) -> bool {
+        let Blocks { file: Some(file), used, free } = &*self.blocks.lock() else { return false };
+        let length = ((used.len() + free.len()) * BLOCK_BYTES) as u64;
+        is_detached(file, &self.path) || file.metadata().is_ok_and(|found| found.len() < length)
     }
 
     /// Opens the file again by its path, and rewrites each block that differs from `keys`. Calls `on_damage` for each key
@@ -131,7 +132,7 @@ impl KeySlots {
         keys: &HashMap<KeyName, Arc<RoundKey>>,
         on_damage: impl Fn(RoundUid),
     ) -> io::Result<()> {
-        let mut needs_sync = self.is_detached();
+        let mut needs_sync = self.is_lost();
         let Blocks { file: Some(open), used, free } = &mut *self.blocks.lock() else { return Ok(()) };
         let file = open_or_create(&self.path)?;
         forget_cached(&file);

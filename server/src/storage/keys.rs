@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 use super::{
     StorageError,
     error::retry_on_file_limit,
-    files::{ensure_directory, forget_cached, make_private, open_or_create, sync_directory},
+    files::{ensure_subdirectory, forget_cached, make_private, open_or_create, sync_directory},
     key_slots::{self, KeyName, KeySlots},
     round_key::RoundKey,
 };
@@ -163,9 +163,9 @@ impl Keyring {
         sync_directory(&self.directory)
     }
 
-    /// Whether the file of keys has been removed or replaced while it was open.
-    pub(super) fn is_detached(&self) -> bool {
-        self.file.is_detached()
+    /// Whether the file of keys has been removed, replaced or truncated while it was open.
+    pub(super) fn has_lost_file(&self) -> bool {
+        self.file.is_lost()
     }
 
     /// Compares the keys on disk with those in memory, and rewrites what differs. This takes both keyrings, since they share
@@ -174,7 +174,7 @@ impl Keyring {
         let _changing = (self.changing.lock(), other.changing.lock());
         let keys: HashMap<_, _> = self.keys().chain(other.keys()).collect();
         let repair = || {
-            ensure_directory(&self.directory)?;
+            ensure_subdirectory(&self.directory)?;
             for ((purpose, uid), key) in keys.iter().filter(|(name, _)| !self.file.contains(**name)) {
                 let mut file = open_or_create(&self.directory.join(purpose.file_name(*uid)))?;
                 forget_cached(&file);

@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File, TryLockError},
     io,
-    path::{Path, PathBuf},
+    path::Path,
     sync::{Arc, OnceLock, atomic::AtomicBool},
     time::Duration,
 };
@@ -11,7 +11,7 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    Identity, StorageError,
+    HeldDirectory, Identity, StorageError,
     chunks::{chunk_range, delete_chunks},
     database::{Compactor, Database},
     disk_space::{DiskSpace, Reserve},
@@ -35,7 +35,7 @@ pub(super) const LOCK_FILE: &str = "lock";
 
 /// An open data directory. Each directory can be open only once.
 pub struct Store {
-    directory: PathBuf,
+    pub(super) directory: HeldDirectory,
     identity: Mutex<Identity>,
     keyring: Arc<Keyring>,
     reserve: Arc<Reserve>,
@@ -91,13 +91,20 @@ impl Store {
         let (keyring, encoding_keys) = Keyring::open(&directory.join("keys"))?;
         let (keyring, encoding_keys) = (Arc::new(keyring), Arc::new(encoding_keys));
         let path = directory.join("db");
+        // Otherwise RocksDB would create an empty database, and later delete the tables that it does not know.
+        if matches!(identity, Identity::Member { removed: false, .. })
+            && matches!(path.join("CURRENT").try_exists(), Ok(false))
+        {
+            let why = "db/CURRENT is missing; if that file or its folder was moved, put it back".to_owned();
+            return Err(StorageError::Damaged { record: "database", why });
+        }
         make_private(&path).map_err(StorageError::file("create", &path))?;
         let database = Arc::new(Database::open(&path, Arc::clone(reserve), low_on_space)?);
         // Synced files in these directories must not be lost because the directories' names were not synced.
         sync_directory(directory).map_err(StorageError::file("sync", directory))?;
         let log = Arc::new(RaftLog::open(directory, Arc::clone(&database), Arc::clone(&keyring))?);
         let store = Self {
-            directory: directory.to_owned(),
+            directory: HeldDirectory::open(directory)?,
             identity: Mutex::new(identity),
             keyring,
             encoding_keys,
@@ -116,7 +123,7 @@ impl Store {
     }
 
     pub fn directory(&self) -> &Path {
-        &self.directory
+        self.directory.path()
     }
 
     /// The owner of the directory.
@@ -126,23 +133,22 @@ impl Store {
 
     /// Total size in bytes of all files in the directory.
     pub fn disk_bytes(&self) -> u64 {
-        bytes_below(&self.directory)
+        bytes_below(self.directory())
     }
 
     /// Free and total space of the directory's file system; `None` if it does not report them.
     pub fn disk_space(&self) -> Option<DiskSpace> {
-        DiskSpace::at(&self.directory)
+        DiskSpace::at(self.directory())
     }
 
     /// Writes, syncs and removes a small file to check whether the disk still accepts writes. Blocks.
     pub fn check_writable(&self) -> Result<(), StorageError> {
-        let path = self.directory.join("writable.probe");
-        let probe = || {
-            fs::write(&path, [0; 4096])?;
-            File::open(&path)?.sync_all()?;
-            fs::remove_file(&path)
-        };
-        probe().map_err(write_error(&self.directory, "write"))
+        probe(self.directory())
+    }
+
+    /// The same in the database's folder, which may have other permissions.
+    pub(crate) fn check_database_writable(&self) -> Result<(), StorageError> {
+        probe(self.database.directory.path())
     }
 
     /// Checks the free space of the disk, and reserves some of it if there is enough. Blocks.
@@ -150,10 +156,10 @@ impl Store {
         self.reserve.maintain();
     }
 
-    /// Whether the member stopped because the disk was full, according to its storage's `fault`, and would have enough
-    /// space after a restart. Releases the reserved space for that. Blocks.
+    /// Whether a member that has stopped with this `fault` would have enough space after a restart. If its disk was full, this
+    /// releases the reserved space. Blocks.
     pub fn make_room_to_restart(&self, fault: &str) -> bool {
-        means_full_disk(fault) && self.reserve.make_room()
+        !means_full_disk(fault) || self.reserve.make_room()
     }
 
     /// Whether little more than the reserved space is left on the disk.
@@ -201,7 +207,7 @@ impl Store {
         identity.check(&cluster, id)?;
         if matches!(*identity, Identity::Uninitialised { .. }) {
             let member = Identity::Member { instance, cluster, id, removed: false, version };
-            member.write(&self.directory)?;
+            member.write(self.directory())?;
             *identity = member;
         }
         Ok(())
@@ -225,7 +231,7 @@ impl Store {
             && *known < version
         {
             *known = version;
-            prepared.write(&self.directory)?;
+            prepared.write(self.directory())?;
             *identity = prepared;
         }
         Ok(())
@@ -238,22 +244,22 @@ impl Store {
             && !*removed
         {
             *removed = true;
-            identity.write(&self.directory)?;
+            identity.write(self.directory())?;
         }
         Ok(())
     }
 
     /// Writes the identity again if its file differs. Returns whether it did.
     pub(super) fn repair_identity(&self) -> Result<bool, StorageError> {
-        self.identity.lock().repair(&self.directory)
+        self.identity.lock().repair(self.directory())
     }
 
     /// Locks the directory again if the locked file is no longer in it. Returns whether it did.
     pub(super) fn repair_lock(&self) -> Result<bool, StorageError> {
         let mut held = self.lock.lock();
-        let is_lost = is_detached(&held, &self.directory.join(LOCK_FILE));
+        let is_lost = is_detached(&held, &self.directory().join(LOCK_FILE));
         if is_lost {
-            *held = Arc::new(lock(&self.directory)?);
+            *held = Arc::new(lock(self.directory())?);
         }
         Ok(is_lost)
     }
@@ -347,8 +353,18 @@ impl Store {
     }
 }
 
+fn probe(directory: &Path) -> Result<(), StorageError> {
+    let path = directory.join("writable.probe");
+    let write = || {
+        fs::write(&path, [0; 4096])?;
+        File::open(&path)?.sync_all()?;
+        fs::remove_file(&path)
+    };
+    write().map_err(write_error(directory, "write"))
+}
+
 /// Locks the directory against other processes and other stores in this process.
-fn lock(directory: &Path) -> Result<File, StorageError> {
+pub(super) fn lock(directory: &Path) -> Result<File, StorageError> {
     let path = directory.join(LOCK_FILE);
     let file =
         File::options().create(true).truncate(false).write(true).open(&path).map_err(write_error(directory, "lock"))?;

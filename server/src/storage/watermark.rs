@@ -150,6 +150,16 @@ impl Watermark {
         file.write_all_at(bytes, 0).map_err(StorageError::file("write", &self.path))
     }
 
+    /// Updates the watermark in a copy of the data directory that has taken its path. The open file stays the same.
+    pub(super) fn write_to_copy(&self) -> Result<(), StorageError> {
+        let write = || {
+            let file = open_or_create(&self.path)?;
+            file.write_all_at(&self.confirmed().encode(), 0)?;
+            file.sync_all()
+        };
+        write().map_err(StorageError::file("write", &self.path))
+    }
+
     /// Writes the file again if it was changed, removed or replaced. Returns whether it did.
     pub(super) fn repair(&self) -> Result<bool, StorageError> {
         let (file, content) = &mut *self.file.lock();

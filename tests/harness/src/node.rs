@@ -237,6 +237,18 @@ impl Node {
         self.process.as_ref().with_context(|| format!("{} does not run", self.name))?.memory()
     }
 
+    /// The number of files and connections that its process has open. Only Linux shows that.
+    pub fn open_files(&self) -> Result<usize> {
+        let process = self.process.as_ref().with_context(|| format!("{} does not run", self.name))?;
+        Ok(fs::read_dir(format!("/proc/{}/fd", process.id()))?.count())
+    }
+
+    /// Waits until its log contains this text.
+    pub async fn logs(&self, text: &str) -> Result<()> {
+        let is_logged = async || self.log()?.contains(text).then_some(()).context("it has not");
+        eventually(&format!("{} has logged {text:?}", self.name), is_logged).await
+    }
+
     /// Resets its peak memory usage.
     pub fn reset_peak_memory(&self) -> Result<()> {
         self.process.as_ref().with_context(|| format!("{} does not run", self.name))?.reset_peak_memory()

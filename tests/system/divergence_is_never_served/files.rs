@@ -1,5 +1,8 @@
 //! Whatever happens to a file of a running node, the node either survives a crash afterwards, or says that it may not.
 
+mod recovery;
+mod under_writes;
+
 use std::{
     collections::BTreeSet,
     fs::{self, File},
@@ -18,12 +21,15 @@ use silhouette_harness::{
     rounds::{Pairs, check_answers},
     waiting::eventually,
 };
-use silhouette_tests::system::search::{files, read_unless_blank};
+use silhouette_tests::system::search::files;
 
 use super::{HalfPublished, half_published, shredded_round};
 
 /// How many nodes are damaged at a time. They mostly wait for their checks.
 const CONCURRENT_NODES: usize = 6;
+
+/// What a node logs after each check.
+const CHECKED: &str = "checked the data directory";
 
 #[derive(Debug, Clone, Copy)]
 enum Damage {
@@ -34,12 +40,7 @@ enum Damage {
 impl Damage {
     fn apply(self, path: &Path) -> Result<()> {
         match self {
-            // In one step, since the node would fill the folder again meanwhile.
-            Self::Removal if path.is_dir() => {
-                let moved = path.with_extension("removed");
-                fs::rename(path.components().as_path(), &moved)?;
-                fs::remove_dir_all(moved)?;
-            }
+            Self::Removal if path.is_dir() => fs::remove_dir_all(path)?,
             Self::Removal => fs::remove_file(path)?,
             // In place, as a disk does it. An empty file gets a byte.
             Self::FlippedBit => {
@@ -51,6 +52,23 @@ impl Damage {
         }
         Ok(())
     }
+}
+
+/// Pauses a node while its files are changed, so that it sees several steps as one.
+fn while_paused<T>(node: &mut Node, change: impl FnOnce(&Node) -> Result<T>) -> Result<T> {
+    node.process()?.pause()?;
+    let outcome = change(node);
+    node.process()?.resume()?;
+    outcome
+}
+
+/// Copies a file, or a folder with all files below it. The reserved space is left empty.
+fn copy(from: &Path, to: &Path) -> Result<()> {
+    if from.is_file() {
+        return Ok(fs::write(to, if from.ends_with("reserve") { Vec::new() } else { fs::read(from)? })?);
+    }
+    fs::create_dir(to)?;
+    fs::read_dir(from)?.flatten().try_for_each(|file| copy(&file.path(), &to.join(file.file_name())))
 }
 
 /// A Ready round that cannot be encoded again, and an open one.
@@ -96,13 +114,14 @@ fn counterpart(node: &Node, path: &Path) -> Result<PathBuf> {
     let kind = |path: &Path| path.to_string_lossy().replace(char::is_numeric, "");
     let paths = paths(node)?;
     let found = paths.get(path).or_else(|| paths.iter().rfind(|other| kind(other) == kind(path)));
-    Ok(node.data().join(found.context("the node has no such file")?))
+    // Without the trailing slash that the empty path would add.
+    Ok(node.data().join(found.context("the node has no such file")?).components().collect())
 }
 
 /// Waits until a node with one Ready round has begun and finished a check, and repaired that round.
 async fn checked(node: &Node) -> Result<()> {
     let counts = async || {
-        let checks = node.log()?.matches("checked the data directory").count();
+        let checks = node.log()?.matches(CHECKED).count();
         anyhow::Ok((checks, node.metric("silhouette_encoding_rehashes_total").await?))
     };
     let before = counts().await?;
@@ -131,18 +150,31 @@ async fn reported(cluster: &Cluster, node: &Node) -> Result<()> {
     .await
 }
 
+/// A stopped cluster of one node, with the content in its tables.
+async fn original() -> Result<(Cluster, Content)> {
+    let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let content = Content::publish(&cluster).await?;
+    // This writes the tables.
+    cluster.node_mut(0).stop().await?;
+    let paths = paths(cluster.node(0))?;
+    ensure!(paths.iter().any(|path| is_table(path)), "there is no table among {paths:?}");
+    Ok((cluster, content))
+}
+
+async fn start_copy(original: &Node, configuration: Configuration) -> Result<Cluster> {
+    let mut cluster = Cluster::unstarted(1, configuration)?;
+    copy(original.data(), cluster.node(0).data())?;
+    cluster.start_all().await?;
+    Ok(cluster)
+}
+
 /// Damages a running copy of a node.
 async fn try_damage(original: &Node, content: &Content, path: &Path, damage: Damage) -> Result<()> {
-    let mut cluster = Cluster::unstarted(1, frequent_checks())?;
-    for file in files(original.data())? {
-        let copy = cluster.node(0).data().join(file.strip_prefix(original.data())?);
-        fs::create_dir_all(copy.parent().context("a file is in a folder")?)?;
-        fs::write(copy, read_unless_blank(&file)?)?;
-    }
-    cluster.start_all().await?;
-    let (node, client, spec) = (cluster.node(0), cluster.client_of(0)?, RoundSpec::for_workers(1).max_pairs(1));
+    let mut cluster = start_copy(original, frequent_checks()).await?;
+    let (client, spec) = (cluster.client_of(0)?, RoundSpec::for_workers(1).max_pairs(1));
     client.start_round("before", &spec).await?;
-    eventually("the file is damaged", async || damage.apply(&counterpart(node, path)?)).await?;
+    while_paused(cluster.node_mut(0), |node| damage.apply(&counterpart(node, path)?))?;
+    let node = cluster.node(0);
     checked(node).await?;
     let report = node.wire()?.status().await?.storage_damage;
     if report.is_empty() {
@@ -165,12 +197,8 @@ async fn try_damage(original: &Node, content: &Content, path: &Path, damage: Dam
 
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_to_any_file_or_folder_is_repaired_or_reported() -> Result<()> {
-    let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
-    let content = Content::publish(&cluster).await?;
-    // This writes the tables.
-    cluster.node_mut(0).stop().await?;
+    let (cluster, content) = original().await?;
     let (original, paths) = (cluster.node(0), paths(cluster.node(0))?);
-    ensure!(paths.iter().any(|path| is_table(path)), "there is no table among {paths:?}");
     let files = paths.iter().filter(|path| original.data().join(path).is_file());
     let cases = paths.iter().map(|path| (path, Damage::Removal)).chain(files.map(|path| (path, Damage::FlippedBit)));
     let try_case = async |(path, damage): (&PathBuf, Damage)| {
@@ -188,8 +216,8 @@ async fn members_that_have_all_lost_their_databases_are_replaced_in_turn_without
     // This writes the tables.
     cluster.restart_all().await?;
     cluster.settled().await?;
-    for node in cluster.nodes() {
-        Damage::Removal.apply(&node.data().join("db"))?;
+    for index in 0..3 {
+        while_paused(cluster.node_mut(index), |node| Damage::Removal.apply(&node.data().join("db")))?;
     }
     for index in 0..3 {
         reported(&cluster, cluster.node(index)).await?;

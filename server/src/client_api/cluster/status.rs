@@ -24,8 +24,8 @@ const MAX_NAMED_ROUNDS: usize = 16;
 /// The node's identity, in every state of its life.
 pub(super) fn identity(node: &NodeHandle) -> Result<v1::Identity, ApiError> {
     let identity = node.store()?.identity();
-    let membership = match (&identity, node.member_even_if_fenced()) {
-        (Identity::Member { id, .. }, Ok(member)) => member.consensus.state().member_state(*id),
+    let membership = match (&identity, node.member_in_any_condition()) {
+        (Identity::Member { id, .. }, Some(member)) => member.consensus.state().member_state(*id),
         _ => None,
     };
     Ok(wire::identity(&identity, membership, node.settings().name.clone(), node.advertised()))

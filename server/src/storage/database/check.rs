@@ -3,21 +3,21 @@
 use std::{
     collections::BTreeMap,
     fs::{self, File},
-    io,
-    os::unix::fs::MetadataExt as _,
-    path::Path,
     sync::atomic::Ordering,
     thread,
     time::Duration,
 };
 
-use rocksdb::{BlockBasedOptions, DB, Options, ReadOptions, properties};
+use rocksdb::{
+    BlockBasedOptions, BottommostLevelCompaction, ColumnFamilyDescriptor, CompactOptions, DB, InfoLogger, LiveFile,
+    LogLevel, Options, ReadOptions, properties,
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{Database, Family};
 use crate::storage::{
     StorageError, check_room,
-    files::{ensure_directory, forget_cached},
+    files::{ensure_subdirectory, forget_cached},
 };
 
 /// Bytes of tables that are read at a time ...
@@ -25,56 +25,103 @@ const PIECE_BYTES: usize = 1 << 20;
 /// ... and the pause after them: 125 MiB per second. Until the check ends, compacted tables keep their space on the disk.
 const PIECE_PAUSE: Duration = Duration::from_millis(8);
 
-/// The files of the write-ahead log, by their numbers.
-pub(super) type LogFiles = BTreeMap<u64, fs::Metadata>;
+/// A column family is compacted once it has more than this many tables ...
+const MAX_SMALL_TABLES: usize = 16;
+/// ... whose average size is below this many bytes, which is half of a full write buffer.
+const SMALL_TABLE_BYTES: u64 = 8 << 20;
+
+/// The sizes of tables, by their file names.
+type Tables = BTreeMap<String, u64>;
 
 impl Database {
-    /// Whether a file of the write-ahead log that a start needs was removed, replaced or cut short. That lasts until a flush.
-    pub(in crate::storage) fn has_lost_log(&self) -> bool {
-        let first_needed = || self.property(Family::Log, properties::MIN_LOG_NUMBER_TO_KEEP);
-        let (mut known, first) = (self.log_files.lock(), first_needed());
-        let found = match list_log_files(self.rocks.path()) {
-            Ok(mut found) => found.split_off(&first),
-            Err(error) => return error.kind() == io::ErrorKind::NotFound,
-        };
-        // Then a flush has removed files meanwhile.
-        if first_needed() != first {
-            return false;
-        }
-        let is_kept = |(number, before): (&u64, &fs::Metadata)| {
-            found.get(number).is_some_and(|now| now.ino() == before.ino() && now.len() >= before.len())
-        };
-        let is_intact = !found.is_empty() && known.range(first..).all(is_kept);
-        if is_intact {
-            *known = found;
-        }
-        !is_intact
-    }
-
     /// Replaces all files but the tables, by a flush. Refuses if that could fill the disk, which would stop the member.
     pub(in crate::storage) fn renew_files(&self) -> Result<(), StorageError> {
-        let path = self.rocks.path();
-        ensure_directory(path).map_err(StorageError::file("create", path))?;
+        self.directory.restore(ensure_subdirectory)?;
         let in_memory = Family::ALL.map(|family| self.property(family, properties::CUR_SIZE_ALL_MEM_TABLES));
-        check_room(path, in_memory.iter().sum())?;
-        self.flush()
+        check_room(self.rocks.path(), in_memory.iter().sum())?;
+        self.flush()?;
+        // This remembers the new log, so that it cannot be replaced unnoticed.
+        self.has_lost_log();
+        Ok(())
     }
 
-    /// Reads the manifest and all tables from the disk, with their checksums. Returns the first error of each column family, or
-    /// `None` if the check was stopped or ran out of file descriptors, and so says nothing about earlier damage.
+    /// Merges the small tables that the flushes of checks leave behind. Each has the deletions of a few rounds and overlaps no
+    /// other table, so `RocksDB` would keep it for ever. The tables must have been found intact.
+    pub(in crate::storage) fn merge_small_tables(&self) {
+        let mut options = CompactOptions::default();
+        options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
+        for family in Family::ALL.map(|family| self.family(family)) {
+            let tables = self.rocks.get_column_family_metadata_cf(&family);
+            let are_small = tables.size < tables.file_count as u64 * SMALL_TABLE_BYTES;
+            if tables.file_count > MAX_SMALL_TABLES
+                && are_small
+                && check_room(self.rocks.path(), 2 * tables.size).is_ok()
+            {
+                self.rocks.compact_range_cf_opt(&family, None::<&[u8]>, None::<&[u8]>, &options);
+            }
+        }
+    }
+
+    /// Reads the manifest and all tables from the disk, with their checksums. Returns the damage that it finds, or `None` if the
+    /// check was stopped or could not be made, and so says nothing about earlier damage.
     ///
-    /// While there is one, nothing is compacted: `RocksDB` accepts no more writes once a compaction has met a damaged table.
+    /// While there is damage, nothing is compacted: `RocksDB` accepts no more writes once a compaction has met a damaged table.
     pub(in crate::storage) fn check_tables(&self, stop: &CancellationToken) -> Option<Vec<StorageError>> {
-        let errors = match self.open_again() {
-            Ok(reader) => Family::ALL.into_iter().filter_map(|family| read_all(&reader, family, stop).err()).collect(),
-            Err(error) => vec![error],
-        };
-        let errors: Vec<_> = errors.into_iter().map(|error| StorageError::database("read")(error)).collect();
-        if stop.is_cancelled() || errors.iter().any(StorageError::is_too_many_open_files) {
+        // Opening the reader would create the directory again.
+        self.directory.check_not_moved().ok()?;
+        let errors = self.read_tables(stop).unwrap_or_else(|error| vec![StorageError::database("read")(error)]);
+        if stop.is_cancelled() || self.directory.check_not_moved().is_err() {
+            return None;
+        }
+        if let Some(error) = errors.iter().find(|error| error.is_too_many_open_files()) {
+            tracing::warn!(%error, "skipped the check of the database; allow this process more open files (ulimit -Hn)");
             return None;
         }
         self.set_damaged(!errors.is_empty());
         Some(errors)
+    }
+
+    fn read_tables(&self, stop: &CancellationToken) -> Result<Vec<StorageError>, rocksdb::Error> {
+        let expected = tables(self.rocks.live_files()?);
+        let reader = self.open_again()?;
+        let unopened = self.unopened_tables(expected, &reader, stop)?;
+        let unreadable = Family::ALL.into_iter().filter_map(|family| read_all(&reader, family, stop).err());
+        let unreadable = unreadable.map(|error| StorageError::database("read")(error));
+        Ok(self.explain_unopened(&unopened).into_iter().chain(unreadable).collect())
+    }
+
+    /// Those of these tables that are still in use, but that the reader does not have. If a secondary instance cannot open a table,
+    /// it silently leaves out that one and others of its column family.
+    fn unopened_tables(
+        &self,
+        mut expected: Tables,
+        reader: &DB,
+        stop: &CancellationToken,
+    ) -> Result<Tables, rocksdb::Error> {
+        let opened = tables(reader.live_files()?);
+        loop {
+            // A compaction removes its inputs from the manifest a moment before they are out of use.
+            let is_compacting = self.property(Family::Log, properties::NUM_RUNNING_COMPACTIONS) > 0;
+            let in_use = tables(self.rocks.live_files()?);
+            expected.retain(|name, _| in_use.contains_key(name) && !opened.contains_key(name));
+            if expected.is_empty() || !is_compacting || stop.is_cancelled() {
+                return Ok(expected);
+            }
+            thread::sleep(PIECE_PAUSE);
+        }
+    }
+
+    /// Names the tables that are missing or have another size, or else all that could be the damaged one.
+    fn explain_unopened(&self, unopened: &Tables) -> Option<StorageError> {
+        let has_changed =
+            |name: &&str| !fs::metadata(self.rocks.path().join(name)).is_ok_and(|found| found.len() == unopened[*name]);
+        let (changed, others): (Vec<_>, Vec<_>) = unopened.keys().map(String::as_str).partition(has_changed);
+        let why = match (changed.is_empty(), others.is_empty()) {
+            (false, _) => format!("these tables are missing or have the wrong size: {}", changed.join(", ")),
+            (true, false) => format!("at least one of these tables cannot be opened: {}", others.join(", ")),
+            (true, true) => return None,
+        };
+        Some(StorageError::Damaged { record: "database", why })
     }
 
     fn set_damaged(&self, is_damaged: bool) {
@@ -90,7 +137,7 @@ impl Database {
         }
     }
 
-    /// Opens the files by their names, as a start does, but only for reading.
+    /// Opens the files by their names, as a start does. A secondary instance is the only kind that may run beside a writer.
     fn open_again(&self) -> Result<DB, rocksdb::Error> {
         let path = self.rocks.path();
         let files = fs::read_dir(path).into_iter().flatten().flatten();
@@ -106,19 +153,18 @@ impl Database {
         options.set_max_file_opening_threads(1);
         // There is no write-ahead log in this directory. Replaying it would take memory, and each check replaces it anyway.
         options.set_wal_dir(path.parent().unwrap_or(path));
-        let families = Family::ALL.map(|family| (family.name(), options.clone()));
+        // Its own log is all that it would write, so it needs no folder.
+        options.set_info_logger(InfoLogger::new_callback_logger(LogLevel::Fatal, |_, _| ()));
+        let families = Family::ALL.map(|family| ColumnFamilyDescriptor::new(family.name(), options.clone()));
         self.rocks.disable_file_deletions()?;
-        let reader = DB::open_cf_with_opts_for_read_only(&options, path, families, false);
+        let reader = DB::open_cf_descriptors_as_secondary(&options, path, path, families);
         self.rocks.enable_file_deletions()?;
         reader
     }
 }
 
-pub(super) fn list_log_files(directory: &Path) -> io::Result<LogFiles> {
-    let describe = |file: fs::DirEntry| {
-        Some((file.file_name().to_str()?.strip_suffix(".log")?.parse().ok()?, file.metadata().ok()?))
-    };
-    Ok(fs::read_dir(directory)?.flatten().filter_map(describe).collect())
+fn tables(files: Vec<LiveFile>) -> Tables {
+    files.into_iter().map(|file| (file.name.trim_start_matches('/').to_owned(), file.size as u64)).collect()
 }
 
 fn read_all(reader: &DB, family: Family, stop: &CancellationToken) -> Result<(), rocksdb::Error> {

@@ -3,6 +3,7 @@
 use std::{
     cell::Cell,
     fs,
+    ops::RangeInclusive,
     path::{Path, PathBuf},
     thread,
 };
@@ -16,7 +17,11 @@ use super::{
     content::{SECRET, chunk, chunk_key, entry, state_after_shred, state_with_secret, uid},
     open,
 };
-use crate::{ids::LogIndex, state::Command, storage::fence::Fence};
+use crate::{
+    ids::LogIndex,
+    state::Command,
+    storage::{Family, fence::Fence},
+};
 
 /// The database's files with this extension.
 fn database_files(directory: &Path, extension: &str) -> Vec<PathBuf> {
@@ -33,12 +38,21 @@ fn flip_byte_of_log(directory: &Path, offset: impl FnOnce(usize) -> usize) {
     fs::write(newest, content).unwrap();
 }
 
+fn truncate(file: &Path, length: u64) {
+    fs::File::options().write(true).open(file).unwrap().set_len(length).unwrap();
+}
+
+/// Appends these entries, each with its own sync.
+fn append(store: &Store, indices: RangeInclusive<u64>) {
+    for index in indices {
+        store.log().append(&[entry(index, 1, &Command::Tick)], None).unwrap();
+    }
+}
+
 /// A log of ten entries, each synced, followed by a state that is not.
 fn write_log(directory: &Path) {
     let store = open(directory);
-    for index in 1..=10 {
-        store.log().append(&[entry(index, 1, &Command::Tick)], None).unwrap();
-    }
+    append(&store, 1..=10);
     store.state_batch().write(&state_with_secret(), &applied(10)).unwrap();
 }
 
@@ -195,6 +209,84 @@ fn a_write_ahead_log_that_was_removed_emptied_or_rotated_is_replaced_without_a_w
         store.log().append(&[entry(2, 1, &Command::Tick)], None).unwrap();
         drop(store);
         assert_eq!(open(directory.path()).log().last_index(), LogIndex(2));
+    }
+}
+
+#[test]
+fn a_truncated_write_ahead_log_is_noticed_after_further_writes() {
+    for (kept_bytes, was_seen_before) in [(0, false), (0, true), (40, true)] {
+        let directory = tempfile::tempdir().unwrap();
+        let store = open(directory.path());
+        append(&store, 1..=5);
+        assert!(!(was_seen_before && store.needs_repair()));
+        truncate(&database_files(directory.path(), "log")[0], kept_bytes);
+        append(&store, 6..=6);
+        assert!(store.needs_repair() && store.repair_files(|_| ()) && !store.needs_repair());
+        drop(store);
+        assert_eq!(open(directory.path()).log().last_index(), LogIndex(6));
+    }
+}
+
+#[test]
+fn a_moved_directory_is_not_created_again_and_keeps_all_writes() {
+    for name in ["data", "data/db"] {
+        let parent = tempfile::tempdir().unwrap();
+        let [data, path, moved] = ["data", name, "moved"].map(|name| parent.path().join(name));
+        let store = open(&data);
+        fs::rename(&path, &moved).unwrap();
+        assert_eq!((check(&store), store.damage()), (0, None));
+        assert!(matches!(store.flush(), Err(StorageError::Moved { .. })));
+        append(&store, 1..=1);
+        drop(store);
+        assert!(!path.exists(), "{name} was created again");
+        fs::rename(&moved, &path).unwrap();
+        assert_eq!(open(&data).log().last_index(), LogIndex(1));
+    }
+}
+
+#[test]
+fn a_directory_that_was_created_again_is_watched_like_the_first() {
+    let parent = tempfile::tempdir().unwrap();
+    let data = parent.path().join("data");
+    let store = open(&data);
+    fs::remove_dir_all(&data).unwrap();
+    assert!(store.repair_files(|_| ()) && store.guard_against_move().is_ok());
+    fs::rename(&data, parent.path().join("moved")).unwrap();
+    assert!(store.guard_against_move().is_err());
+    // A second move, to another file system, ends like this.
+    fs::remove_dir_all(parent.path().join("moved")).unwrap();
+    assert!(!store.repair_files(|_| ()) && !data.exists());
+}
+
+#[test]
+fn a_table_that_cannot_be_opened_is_named() {
+    let damages: [fn(&Path); 3] = [
+        |table| fs::remove_file(table).unwrap(),
+        |table| truncate(table, 100),
+        |table| fs::write(table, vec![7; fs::read(table).unwrap().len()]).unwrap(),
+    ];
+    for damage in damages {
+        let directory = tempfile::tempdir().unwrap();
+        let store = stored(directory.path());
+        let table = database_files(directory.path(), "sst").remove(0);
+        damage(&table);
+        assert!(store.check_tables(&CancellationToken::new()));
+        let report = store.damage().expect("the damage is reported").to_string();
+        assert!(report.contains(table.file_name().unwrap().to_str().unwrap()), "{report}");
+    }
+}
+
+#[test]
+fn tables_do_not_gather_with_one_round_per_check() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(directory.path());
+    for round in 1..=60 {
+        let mut batch = store.database().batch();
+        batch.delete(Family::Chunks, &uid(round).0);
+        batch.write().unwrap();
+        assert_eq!((check(&store), store.damage()), (0, None));
+        let tables = database_files(directory.path(), "sst").len();
+        assert!(tables <= 30, "{tables} tables after {round} rounds");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The servers' disks and memory must not grow with the number of lists that they have seen.
+//! The servers' disks, memory, tables and open files must not grow with the number of lists that they have seen.
 
 use std::{collections::BTreeMap, fs};
 
@@ -10,26 +10,32 @@ use super::SERIES;
 
 const MIB: u64 = 1 << 20;
 
-/// What is measured, and by how many bytes it may grow. A list takes 1.5 MiB, and about 90 are published between the two
+/// What is measured, and by how much it may grow. A list takes 1.5 MiB, and about 90 are published between the two
 /// stretches that are compared.
 type Resource = (&'static str, u64);
-const DISK: Resource = ("disk", 2 * MIB);
-const MEMORY: Resource = ("memory", 16 * MIB);
+const DISK: Resource = ("bytes on disk", 2 * MIB);
+const MEMORY: Resource = ("bytes of memory", 16 * MIB);
+/// Up to 16 small tables gather before they are merged. Each is an open file too, and connections come and go.
+const TABLES: Resource = ("tables", 12);
+const OPEN_FILES: Resource = ("open files", 20);
 
-/// The bytes that each server has used at the end of each day.
+/// What each server has used at the end of each day.
 #[derive(Default)]
 pub(super) struct Usage(BTreeMap<(String, Resource), Vec<u64>>);
 
 impl Usage {
     pub(super) fn measure<'a>(&mut self, servers: impl Iterator<Item = &'a Node>) -> Result<()> {
         for server in servers {
+            let mut files = files(server.data())?;
             // The reserve depends on the machine's free space, and RocksDB rotates its own log only at 16 MiB.
-            let files = files(server.data())?
-                .into_iter()
-                .filter(|file| !file.ends_with("reserve") && !file.ends_with("db/LOG"));
-            let disk = files.filter_map(|file| Some(file.metadata().ok()?.len())).sum();
-            for (resource, bytes) in [(DISK, disk), (MEMORY, server.memory()?.resident)] {
-                self.0.entry((server.name().to_owned(), resource)).or_default().push(bytes);
+            files.retain(|file| !file.ends_with("reserve") && !file.ends_with("db/LOG"));
+            for (resource, amount) in [
+                (DISK, files.iter().filter_map(|file| Some(file.metadata().ok()?.len())).sum()),
+                (MEMORY, server.memory()?.resident),
+                (TABLES, files.iter().filter(|file| file.extension() == Some("sst".as_ref())).count() as u64),
+                (OPEN_FILES, server.open_files()? as u64),
+            ] {
+                self.0.entry((server.name().to_owned(), resource)).or_default().push(amount);
             }
         }
         Ok(())
@@ -40,7 +46,7 @@ impl Usage {
         let mut growing = Vec::new();
         for ((server, (resource, tolerance)), days) in &self.0 {
             let thirds: Vec<_> = days.chunks(days.len().div_ceil(3)).map(median).collect();
-            let report = format!("the {resource} of {server}: {thirds:?} bytes");
+            let report = format!("the {resource} of {server}: {thirds:?}");
             println!("{report}");
             growing.extend((thirds[2] > thirds[0] + tolerance).then_some(report));
         }

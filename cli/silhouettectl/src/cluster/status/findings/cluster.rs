@@ -263,10 +263,21 @@ fn behind_fence(evidence: &Evidence<'_>) -> Option<Finding> {
     })
 }
 
+/// Whether at least half of the voters that answer cannot write. Each of them has its own finding.
+fn lacks_working_disks(evidence: &Evidence<'_>) -> bool {
+    let voters = evidence.own_answers().map(|(_, answer)| answer).filter(|answer| answer.role == "voter");
+    let (failed, working): (Vec<_>, Vec<_>) =
+        voters.partition(|voter| voter.checks.iter().any(|check| check.name == "disk" && !check.ok));
+    !failed.is_empty() && failed.len() >= working.len()
+}
+
 fn no_leader(evidence: &Evidence<'_>) -> Option<Finding> {
     let members = evidence.answers().any(|(_, answer)| answer.cluster_id.is_some());
-    let is_explained =
-        || !evidence.has_quorum() || [moved, waiting, behind_fence].iter().any(|cause| cause(evidence).is_some());
+    let is_explained = || {
+        !evidence.has_quorum()
+            || lacks_working_disks(evidence)
+            || [moved, waiting, behind_fence].iter().any(|cause| cause(evidence).is_some())
+    };
     if !members || (evidence.has_leader() && evidence.configuration.is_some()) || is_explained() {
         return None;
     }

@@ -154,9 +154,19 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
             "replace it with a new node whose disk honours flushes, and check the disks of the other nodes",
             replace(answer),
         ),
+        "disk" if check.message.contains("was moved, unmounted or replaced") => (
+            "it has stopped serving, so that its data is not split between two directories",
+            "put the original back, and the node restarts by itself; or stop the node, and start it with the new --data-dir",
+            status(),
+        ),
+        "disk" if check.message.contains("Too many open files") => (
+            "it cannot serve while it cannot open files",
+            "raise its limit on open files (ulimit -Hn), or that of its machine; it then returns by itself",
+            status(),
+        ),
         "disk" => (
             "it has stopped serving and does not lead",
-            "free space or repair the file system of its data directory, then restart it",
+            "free space or repair the file system of its data directory; unless its data is damaged, it then returns by itself",
             "df -h".to_owned(),
         ),
         "not-fenced" => (

@@ -22,7 +22,8 @@ use silhouette_tests::documentation::session::tools;
 use tempfile::TempDir;
 
 /// Oldest first. Only their `.proto` files are needed, so all of them are tested every time.
-const RELEASES: [Version; 5] = [Version::V0_1, Version::V0_2, Version::V0_3, Version::V0_4, Version::Released];
+const RELEASES: [Version; 6] =
+    [Version::V0_1, Version::V0_2, Version::V0_3, Version::V0_4, Version::V0_5, Version::Released];
 
 /// The interface of a release.
 struct Interface(TempDir);
@@ -185,6 +186,23 @@ impl OwnClient {
         self.delete(&plain).await
     }
 
+    /// Ordinary rounds may be named like lists, and deleting one of them is not a rollback.
+    async fn deletes_ordinary_rounds_conditionally(&self) -> Result<()> {
+        let mut uids = Vec::new();
+        for id in ["steps/1", "steps/2", "steps/3"] {
+            uids.push(self.publish(id, None).await?);
+        }
+        let open = json!({ "roundId": "steps/4", "spec": { "workerCount": 1 } });
+        uids.push(self.call("Rounds/StartRound", open).await?["round"]["roundUid"].take());
+        // The last call repeats the one before it, as after a lost answer.
+        for (deleted, kept) in [(3, 2), (1, 0), (1, 0)] {
+            self.call("Rounds/DeleteRound", json!({ "roundUid": uids[deleted], "onlyIfKeptUid": uids[kept] })).await?;
+        }
+        assert_eq!(self.rounds().await?, ["steps/1", "steps/3"]);
+        self.delete(&uids[0]).await?;
+        self.delete(&uids[2]).await
+    }
+
     /// What 0.5 added. Its publishers prune for themselves, so they may keep any number of lists.
     async fn uses_hashed_lists(&self) -> Result<()> {
         let (ids, mut uids) = (["hashed/1", "hashed/2", "hashed/3", "hashed/4"], Vec::new());
@@ -218,6 +236,10 @@ async fn is_answered(release: Version, node: Version) -> Result<()> {
     match release {
         Version::V0_1 | Version::V0_2 | Version::V0_3 => {}
         Version::V0_4 => client.uses_series_and_plain_rounds().await?,
+        Version::V0_5 => {
+            client.deletes_ordinary_rounds_conditionally().await?;
+            client.uses_hashed_lists().await?;
+        }
         Version::Released | Version::Current => client.uses_hashed_lists().await?,
     }
     cluster.passed();

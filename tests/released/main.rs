@@ -1,6 +1,6 @@
 //! Tests that run the programs of released versions beside the current ones.
 //!
-//! `make test-released` builds 0.5 from the history and tests with it. The tests with 0.1 to 0.4 are marked as ignored.
+//! `make test-released` builds 0.6 from the history and tests with it. The tests with 0.1 to 0.5 are marked as ignored.
 //! `make soak PARTS=released-0.4` runs those with `0_4` in their name, and so on. The stored data of every release is opened by
 //! the system tests, which need no history.
 
@@ -39,16 +39,33 @@ macro_rules! common_tests_with {
             mixed_versions::nodes_are_updated_one_by_one_and_back_without_a_failed_call,
             mixed_versions::released_and_current_nodes_form_one_cluster,
             mixed_versions::one_restart_per_node_updates_it_and_turns_on_tls_without_a_failed_call,
-            older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
             $($module::$test),+
         );
     };
 }
 
-mod with_0_5 {
+mod with_0_6 {
     common_tests_with!(
         Released,
         #[cfg(test)],
+        mixed_versions::snapshots_pass_between_the_versions,
+        access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
+        series::clients_nodes_and_mirrors_of_both_versions_share_a_series,
+        series::both_versions_read_a_plain_round_at_every_node,
+        series::a_mirror_outlasts_a_cluster_of_the_other_version,
+        signed_lists::signed_lists_are_published_and_rolled_back_under_a_leader_of_each_version,
+        signed_lists::a_signed_list_in_parts_survives_an_update_going_back_and_the_upgrade,
+        new_kinds::old_mirrors_serve_the_new_kinds_and_old_readers_give_no_wrong_verdict,
+        signed_lists::old_readers_and_mirrors_use_a_list_whose_parts_share_queries,
+        graph_workers::a_released_and_a_current_worker_agree_and_share_a_run,
+    );
+}
+
+mod with_0_5 {
+    common_tests_with!(
+        V0_5,
+        #[ignore = "make soak PARTS=released-0.5"],
+        older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
         mixed_versions::snapshots_pass_between_the_versions,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         series::clients_nodes_and_mirrors_of_both_versions_share_a_series,
@@ -66,6 +83,7 @@ mod with_0_4 {
     common_tests_with!(
         V0_4,
         #[ignore = "make soak PARTS=released-0.4"],
+        older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
         mixed_versions::snapshots_pass_between_the_versions,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         series::clients_nodes_and_mirrors_of_both_versions_share_a_series,
@@ -80,6 +98,7 @@ mod with_0_3 {
     common_tests_with!(
         V0_3,
         #[ignore = "make soak PARTS=released-0.3"],
+        older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
         mixed_versions::snapshots_pass_between_the_versions,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
         series::old_nodes_refuse_a_series_and_say_to_update,
@@ -92,6 +111,7 @@ mod with_0_2 {
     common_tests_with!(
         V0_2,
         #[ignore = "make soak PARTS=released-0.2"],
+        older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
         mixed_versions::snapshots_pass_between_the_versions,
         older_cluster_version::a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed,
         access::rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade,
@@ -103,6 +123,7 @@ mod with_0_1 {
     common_tests_with!(
         V0_1,
         #[ignore = "make soak PARTS=released-0.1"],
+        older_cluster_version::an_old_node_blocks_the_upgrade_and_cannot_return_after_it,
         older_cluster_version::a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed,
     );
 }

@@ -1,4 +1,5 @@
-//! Release 0.5 carries lists of URLs and addresses, and lists with holes. Its readers refuse the former and overlook the latter.
+//! Released mirrors carry lists of URLs and addresses, and lists with holes. Readers of 0.5 refuse the former and overlook the
+//! latter; later ones read all of them.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -41,7 +42,9 @@ pub(crate) async fn old_mirrors_serve_the_new_kinds_and_old_readers_give_no_wron
         .await?;
 
         let old_reader = old_mirror.clone().of_version(released);
-        if kind == KeyKind::Domain {
+        if released != Version::V0_5 {
+            ensure!(matched(&old_reader).await? == json!([entry, Value::Null]), "{kind}");
+        } else if kind == KeyKind::Domain {
             ensure!(matched(&old_reader).await? == json!([entry, entry]));
         } else {
             let refusal = old_reader.run(&lookup).await?;

@@ -38,6 +38,11 @@ fn site(day: &str, number: usize) -> String {
     format!("{day}-{number}.example")
 }
 
+/// How many queries the programs of this version need for one key of a list in parts.
+fn queries_for(parts: u64, version: Version) -> u64 {
+    if version == Version::V0_5 { parts } else { 1 }
+}
+
 impl Deployment {
     async fn new(cluster: Cluster, released: Version, sources: [usize; 2]) -> Result<Self> {
         let key_file = cluster.folder().join("signing.key").display().to_string();
@@ -93,10 +98,10 @@ impl Deployment {
         Ok(series.get_many(["unlisted.example"]).mode(Mode::Pir).await?.answers.traffic())
     }
 
-    /// Checks that each part has a seed of its own, and so takes its own query.
-    async fn queries_each_part(&self) -> Result<()> {
-        let (traffic, parts) = (self.traffic(self.cluster.node(0)).await?, self.parts().await?);
-        ensure!(parts > 1 && traffic.queries == parts as u64, "{parts} parts: {traffic:?}");
+    /// Checks that the list has several parts, which share a query unless 0.5 has given each a seed of its own.
+    async fn takes_the_queries_of(&self, version: Version) -> Result<()> {
+        let (traffic, parts) = (self.traffic(self.cluster.node(0)).await?, self.parts().await? as u64);
+        ensure!(parts > 1 && traffic.queries == queries_for(parts, version), "{parts} parts: {traffic:?}");
         Ok(())
     }
 
@@ -157,14 +162,16 @@ pub(crate) async fn a_signed_list_in_parts_survives_an_update_going_back_and_the
     cluster.control().run(&["cluster", "limits", SMALL_ROUNDS]).await?.succeeded()?;
     let mut deployment = Deployment::new(cluster, released, [0, 1]).await?;
     deployment.publish(released, &["first"]).await?;
-    deployment.queries_each_part().await?;
+    deployment.takes_the_queries_of(released).await?;
 
     deployment.restart_as(Version::Current).await?;
     deployment.publish(Version::Current, &["updated", "mistake"]).await?;
     deployment.roll_back(Version::Current, "updated").await?;
     deployment.publish(Version::Current, &["mistake"]).await?;
-    deployment.queries_each_part().await.context("before the upgrade")?;
-    shares_no_seed(&deployment.cluster).await?;
+    deployment.takes_the_queries_of(released).await.context("before the upgrade")?;
+    if released == Version::V0_5 {
+        shares_no_seed(&deployment.cluster).await?;
+    }
 
     deployment.restart_as(released).await?;
     deployment.all_serve("mistake").await.context("after going back")?;
@@ -172,8 +179,11 @@ pub(crate) async fn a_signed_list_in_parts_survives_an_update_going_back_and_the
     deployment.publish(released, &["back"]).await?;
 
     deployment.restart_as(Version::Current).await?;
-    let (control, upgrade) = (deployment.cluster.control(), ["cluster", "upgrade", "--yes", "--error-unchanged"]);
-    eventually("the cluster is upgraded", async || control.run(&upgrade).await?.succeeded()).await?;
+    // Later releases already have the latest cluster version.
+    if released == Version::V0_5 {
+        let (control, upgrade) = (deployment.cluster.control(), ["cluster", "upgrade", "--yes", "--error-unchanged"]);
+        eventually("the cluster is upgraded", async || control.run(&upgrade).await?.succeeded()).await?;
+    }
     deployment.roll_back(Version::Current, "updated").await?;
     deployment.take_turns().await.context("after the upgrade")?;
     deployment.passed();
@@ -199,13 +209,13 @@ pub(crate) async fn old_readers_and_mirrors_use_a_list_whose_parts_share_queries
     deployment.publish(Version::Current, &["shared"]).await?;
     let (parts, at_node) = (deployment.parts().await? as u64, deployment.traffic(deployment.cluster.node(0)).await?);
     ensure!(parts > 1 && at_node.queries == 1, "{parts} parts: {at_node:?}");
-    // The old mirror needs the same query again for each further part.
-    for (mirror, copies) in deployment.mirrors.iter().zip([parts, 1]) {
+    // A mirror of 0.5 needs the same query again for each further part.
+    for (mirror, copies) in deployment.mirrors.iter().zip([queries_for(parts, released), 1]) {
         let traffic = deployment.traffic(mirror).await?;
         ensure!((traffic.queries, traffic.bytes_sent) == (1, copies * at_node.bytes_sent), "{traffic:?}");
     }
     deployment.publish(released, &["separate"]).await?;
-    deployment.queries_each_part().await?;
+    deployment.takes_the_queries_of(released).await?;
     deployment.passed();
     Ok(())
 }

@@ -10,8 +10,10 @@
 //! | `format-3.tar.xz` | 0.3 (783c33ba) | cluster version 4, killed: journals, payloads, changed limits, an unfinished upload, a packed graph run |
 //! | `format-4.tar.xz` | 0.4 (c71060cc) | cluster version 5, killed: series, small hints, plain rounds, keys in one file, Ready rounds without files, a member that is behind, keyed ledgers |
 //! | `format-5.tar.xz` | 0.5 (d82d2b70) | cluster version 6, killed: hashed lists of each kind, signatures, parts, the rounds of killed publishers, a member that is behind, a half-finished graph run |
+//! | `format-6.tar.xz` | 0.6 (3aa3037d) | cluster version 7, killed: URLs, ranges, holes, several sources, shared seeds, a spare list, a rollback that one member has yet to apply, a revocation |
 
 mod format_5;
+mod format_6;
 
 use std::{
     collections::BTreeMap,

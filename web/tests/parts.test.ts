@@ -71,10 +71,14 @@ async function roundTrips(relay: ReverseProxy, series: SeriesInPage, sizes: numb
   return trips;
 }
 
-/** A node or mirror of release 0.5. `make test-browser` names the folder with its programs. */
-function releasedServer(context: TestContext): LocalNode {
-  assert.ok(process.env.RELEASED_PROGRAMS, "RELEASED_PROGRAMS is not set");
-  const server = new LocalNode(process.env.RELEASED_PROGRAMS);
+/** The folder with the programs of release 0.5, which only the soak builds. */
+const PROGRAMS_0_5 = process.env.PROGRAMS_0_5;
+const NEEDS_0_5 = { skip: !PROGRAMS_0_5 && "make soak PARTS=released-0.5" };
+
+/** A node or mirror with the programs in this folder. */
+function releasedServer(context: TestContext, programs: string | undefined): LocalNode {
+  assert.ok(programs, "the folder with the released programs is not set; use make test-browser");
+  const server = new LocalNode(programs);
   context.after(() => server.stop());
   return server;
 }
@@ -166,8 +170,17 @@ test("a server that ends the hints without sending any is not asked again", asyn
   assert.equal(proxy.bodies("GetHint").length, 1);
 });
 
-test("a mirror of 0.5 gets the same query once for each part", async (context) => {
-  const mirror = releasedServer(context);
+test("a mirror of the last release answers one query for all parts", async (context) => {
+  const mirror = releasedServer(context, process.env.RELEASED_PROGRAMS);
+  await mirror.startMirror("*", node, "sites");
+  const { relay, series } = await openAt(context, mirror, testbed.publicKey);
+  assert.equal(await series.has("news.example"), false);
+  assert.equal(relay.bodies("Query").length, 1);
+  await assertAllFound(series);
+});
+
+test("a mirror of 0.5 gets the same query once for each part", NEEDS_0_5, async (context) => {
+  const mirror = releasedServer(context, PROGRAMS_0_5);
   await mirror.startMirror("*", node, "sites");
   const { relay, series } = await openAt(context, mirror, testbed.publicKey);
   assert.equal(await series.has("news.example"), false);
@@ -178,8 +191,8 @@ test("a mirror of 0.5 gets the same query once for each part", async (context) =
   assert.equal(relay.bodies("GetHint").length, parts.length);
 });
 
-test("the parts of a list of 0.5 get their own queries, all at once", async (context) => {
-  const released = releasedServer(context);
+test("the parts of a list of 0.5 get their own queries, all at once", NEEDS_0_5, async (context) => {
+  const released = releasedServer(context, PROGRAMS_0_5);
   await released.start("*");
   await released.control(["cluster", "limits", "max_bytes_per_round=65536"]);
   const publicKey = await released.createKey("sites.key");

@@ -10,7 +10,7 @@ import { Site } from "../demo/site.js";
 import type { Series, SeriesOptions } from "../src/index.js";
 import { startChromium, unpackRelease } from "./chromium.js";
 
-const RELEASES = ["0.4", "0.5"];
+const RELEASES = ["0.4", "0.5", "0.6"];
 
 const node = new LocalNode();
 let site: Site;
@@ -105,22 +105,32 @@ test("a page of 0.5 overlooks an exception within a listed domain, and reads the
   assert.deepEqual(await Promise.all(["ads.example", "cdn.ads.example", "news.example"].map(get)), ["", "", null]);
 });
 
-test("a page of 0.5 verifies signed lists, whole and in parts, and follows a rollback", async () => {
-  const get = await open("0.5", "signed", { publicKey: await node.createKey("own.key") });
-  const verdicts = (): Promise<unknown[]> => Promise.all(["https://www.good-0.example/", "bad-0.example"].map(get));
-  const publish = (prefix: string, keyFile: string): Promise<void> => {
-    const sites = Array.from({ length: 3_500 }, (_, index) => `${prefix}-${index}.example`);
-    return node.publish("signed", sites, "--keys=domain", `--sign-with=${keyFile}`);
-  };
-  await publish("good", "own.key");
-  assert.deepEqual(await verdicts(), ["", null]);
-  await node.control(["cluster", "limits", "max_bytes_per_round=32768"]);
-  await publish("bad", "own.key");
-  assert.deepEqual(await verdicts(), [null, ""]);
-  await node.control(["series", "rollback", "signed", "--yes"]);
-  assert.deepEqual(await verdicts(), ["", null]);
-
-  await node.createKey("other.key");
-  await publish("bad", "other.key");
-  assert.deepEqual(await get("bad-0.example"), { reason: "LIST_NOT_SIGNED" });
+test("a page of 0.6 honours an exception in a list of URLs whose fingerprints were raised", async () => {
+  await node.publish("raised", ["||ads.example^", "@@||cdn.ads.example^"], "--keys=url", "--fingerprint-bytes=5");
+  const get = await open("0.6", "raised");
+  assert.deepEqual(await Promise.all(["https://ads.example/a", "https://cdn.ads.example/a"].map(get)), ["", null]);
 });
+
+for (const release of ["0.5", "0.6"]) {
+  test(`a page of ${release} verifies signed lists, whole and in parts, and follows a rollback`, async () => {
+    const [name, ownKey, otherKey] = [`signed-${release}`, `own-${release}.key`, `other-${release}.key`];
+    await node.control(["cluster", "limits", "max_bytes_per_round=1048576"]);
+    const get = await open(release, name, { publicKey: await node.createKey(ownKey) });
+    const verdicts = (): Promise<unknown[]> => Promise.all(["https://www.good-0.example/", "bad-0.example"].map(get));
+    const publish = (prefix: string, keyFile: string): Promise<void> => {
+      const sites = Array.from({ length: 3_500 }, (_, index) => `${prefix}-${index}.example`);
+      return node.publish(name, sites, "--keys=domain", `--sign-with=${keyFile}`);
+    };
+    await publish("good", ownKey);
+    assert.deepEqual(await verdicts(), ["", null]);
+    await node.control(["cluster", "limits", "max_bytes_per_round=32768"]);
+    await publish("bad", ownKey);
+    assert.deepEqual(await verdicts(), [null, ""]);
+    await node.control(["series", "rollback", name, "--yes"]);
+    assert.deepEqual(await verdicts(), ["", null]);
+
+    await node.createKey(otherKey);
+    await publish("bad", otherKey);
+    assert.deepEqual(await get("bad-0.example"), { reason: "LIST_NOT_SIGNED" });
+  });
+}

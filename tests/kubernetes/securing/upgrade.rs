@@ -29,6 +29,12 @@ async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_cert
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "make soak PARTS=released-0.5"]
+async fn a_cluster_of_version_0_5_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
+    is_taken_over(Version::V0_5).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "make soak PARTS=released-0.4"]
 async fn a_cluster_of_version_0_4_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
     is_taken_over(Version::V0_4).await
@@ -61,13 +67,23 @@ async fn is_taken_over(released: Version) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lists_and_mirrors_of_the_latest_release_are_taken_over_without_a_new_flag() -> Result<()> {
+    lists_and_mirrors_are_taken_over(Version::Released).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make soak PARTS=released-0.5"]
+async fn the_lists_and_mirrors_of_version_0_5_are_taken_over_without_a_new_flag() -> Result<()> {
+    lists_and_mirrors_are_taken_over(Version::V0_5).await
+}
+
+async fn lists_and_mirrors_are_taken_over(released: Version) -> Result<()> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
-    let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
-    fixture.run(Version::Released).await?;
+    let old = Operator::start_version(released, &fixture.namespace, &PACE).await?;
+    fixture.run(released).await?;
     let source = Source::start("one.example\n").await?;
     let list = json!({ "name": "blocklist", "url": source.origin, "schedule": SELDOM, "keys": "Domain", "minKeys": 1 });
     fixture.edit(&json!({ "spec": { "lists": [list], "mirrors": { "publicSeries": ["blocklist"] } } })).await?;
-    fixture.run_next_pod_with(Version::Released).await?;
+    fixture.run_next_pod_with(released).await?;
     fixture.until_reported("ListsFresh", "Fresh", "").await?;
     let (cron_jobs, deployments) = (fixture.namespace.api::<CronJob>(), fixture.namespace.api::<Deployment>());
     let sets = fixture.namespace.api::<StatefulSet>();
@@ -83,7 +99,7 @@ async fn the_lists_and_mirrors_of_the_latest_release_are_taken_over_without_a_ne
 
     let _operator = fixture.operator(&[]).await?;
     fixture.edit(&json!({ "spec": { "tls": { "clientGraceSeconds": 1 } } })).await?;
-    // A released node does not describe its lists, which must not make them count as missing.
+    // A node of 0.5 does not describe its lists, which must not make them count as missing.
     fixture.until_reported("ListsFresh", "Fresh", "").await?;
 
     let node = fixture.node()?;

@@ -11,7 +11,6 @@ use crate::{
     hash::KeySalt,
     host::is_address,
     index::HOLE,
-    public_suffix::is_public_suffix,
     ranges::{Range, Ranges},
     rules::{Exception, Forms, Rules, Slot, text},
     sources::ListSource,
@@ -305,4 +304,11 @@ impl fmt::Debug for ListBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ListBuilder").field("kind", &self.kind()).finish_non_exhaustive()
     }
+}
+
+/// Whether a registry offers the names below an entry to the public, as with `co.uk`. Hosting services are left out, since lists
+/// block those on purpose.
+fn is_public_suffix(entry: &[u8]) -> bool {
+    let host = str::from_utf8(entry).ok().filter(|entry| !entry.contains('/'));
+    host.and_then(psl2::lookup).is_some_and(|host| host.is_icann() && host.is_public_suffix())
 }

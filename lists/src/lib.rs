@@ -64,8 +64,6 @@ mod list;
 #[cfg(feature = "native")]
 mod plan;
 #[cfg(feature = "native")]
-mod public_suffix;
-#[cfg(feature = "native")]
 mod ranges;
 #[cfg(feature = "native")]
 mod rules;

@@ -1,0 +1,5 @@
+//! Tests of the public interface. They are one program, so that they are linked once and run beside each other.
+
+mod files;
+mod key_columns;
+mod sources;

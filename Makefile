@@ -27,8 +27,13 @@ VENV := $(SILHOUETTE_PYTHON)
 # Folders with Python that is not part of the package.
 PYTHON_TOOLS := bench/release tests/tools
 
-# System tests start three or more servers each; more than two tests at a time starve a small machine.
-SYSTEM_TEST_THREADS ?= 2
+# System tests start three or more servers each, and wait about half of the time. More at once would starve two cores.
+SYSTEM_TEST_THREADS ?= 4
+# The tests with Kubernetes share one API server.
+KUBERNETES_TEST_THREADS ?= 2
+
+# The JUnit reports with the time of each test. nextest chooses this folder.
+TIMES := $(CURDIR)/target/nextest
 
 # CI sets this variable. Then nextest gives each test a process and a time limit; see .config/nextest.toml.
 ifdef SILHOUETTE_TIME_LIMITS
@@ -36,7 +41,11 @@ NEXTEST := $(CACHE)/nextest/cargo-nextest nextest run --locked --workspace
 SYSTEM_TEST := $(NEXTEST) --test-threads $(SYSTEM_TEST_THREADS)
 # For tests that stay with Cargo, such as those that share a Kubernetes. The limit applies to each test program, which names
 # every test that has run for a minute.
-TIME_LIMIT := --config 'target."cfg(all())".runner = "timeout --foreground --verbose 30m"'
+TIME_LIMIT := --config 'target."cfg(all())".runner = "timeout --foreground --verbose 30m env RUSTC_BOOTSTRAP=1"'
+# With that variable, a test program can print each test's time.
+REPORT_TIME := -Z unstable-options --report-time
+# Each of these profiles has its own report of the tests' times.
+unit system test-released test-documentation: export NEXTEST_PROFILE = $@
 else
 SYSTEM_TEST := RUST_TEST_THREADS=$(SYSTEM_TEST_THREADS) $(TEST)
 endif
@@ -46,7 +55,7 @@ endif
 .PHONY: help help-all
 
 # The commands that most people need.
-COMMON := demo demo-browser programs install test lint ci bench kind-demo clean
+COMMON := demo demo-browser programs install test check lint ci bench kind-demo clean
 
 help:
 	@$(MAKE) --no-print-directory help-all | awk '$$1 == "make" && index(" $(COMMON) ", " " $$2 " ")'
@@ -87,23 +96,49 @@ clean: ## Delete the target directory
 	$(CARGO) clean
 
 ##@ Test
-.PHONY: test ci test-programs test-tools test-runner unit doctests python python-package python-environment
-.PHONY: test-arm test-constant-time lint audit linters
+.PHONY: test check ci ci-full ci-extras ci-kind slowest-tests
+.PHONY: test-programs test-tools test-runner unit doctests python python-package python-environment
+.PHONY: test-arm test-constant-time lint lint-extras audit linters hakari
+
+# Cargo keeps all cores busy only if it compiles many programs at once.
+BUILD_TESTS := $(CARGO) build --locked --workspace --bins --examples --tests
 
 # The tools come first, so that a missing one is reported before the long build.
 test: setup system-test-tools python-environment ## Run the tests that need only this checkout: unit, system and python
-	@tests/tools/count-skipped.sh $(MAKE) --no-print-directory unit system python
+	$(BUILD_TESTS)
+	@$(MAKE) --no-print-directory python-package
+	@tests/tools/count-skipped.sh tests/tools/side-by-side.sh system unit python
 
-ci: ## Run everything that a change must pass, and print how long each part took
-	@SILHOUETTE_TIME_LIMITS=1 tests/tools/count-skipped.sh .ci/lanes.sh
+check: setup ## Format-check, lint and test one crate (CRATE=lists names its folder; TESTS=NAME selects tests)
+	@[ -f "$(CRATE)/Cargo.toml" ] || { echo "check: name a crate's folder, as in: make check CRATE=lists" >&2; exit 2; }
+	cd "$(CRATE)" && $(CARGO) fmt --check
+	$(CARGO) clippy --locked --manifest-path "$(CRATE)/Cargo.toml" --all-targets -- -D warnings
+	$(CARGO) test --locked --manifest-path "$(CRATE)/Cargo.toml" --no-fail-fast -- --quiet $(TESTS)
 
-# Cargo keeps all cores busy only if it compiles many programs at once. `--test '*'` adds those with `test = false`.
-test-programs: programs
-	$(TEST) --no-run
-	$(TEST) --no-run --test '*'
+LANES := SILHOUETTE_TIME_LIMITS=1 tests/tools/count-skipped.sh .ci/lanes.sh
+
+ci: ## Run what every change must pass, and print the time of each part and of the slowest tests
+	@$(LANES) first-tier
+
+ci-full: ## Run ci, and then the second tier: ci-extras and ci-kind
+	@$(LANES) first-tier extras kind
+
+ci-extras: ## Run lint-extras, test-arm, test-constant-time and test-released-python
+	@$(LANES) extras
+
+ci-kind: ## Start kind, and run test-kind and test-image
+	@$(LANES) kind
+
+slowest-tests:
+	@python3 tests/tools/slowest_tests.py "$(TIMES)"
+
+# The second call adds the test programs with `test = false`.
+test-programs: setup
+	$(BUILD_TESTS)
+	$(TEST) --no-run --test documentation --test released --test kubernetes --test charts
 
 # `make ci` gets these first, so that its lanes do not fetch or build them at the same time.
-test-tools: test-runner system-test-tools released-programs kubernetes-programs platform-servers tools
+test-tools: setup test-runner system-test-tools python-environment kubernetes-programs platform-servers tools
 
 test-runner:
 ifdef SILHOUETTE_TIME_LIMITS
@@ -123,7 +158,7 @@ doctests: setup
 	$(TEST) $(TIME_LIMIT) --exclude silhouette-tests --doc --no-fail-fast
 
 python: programs python-package ## Build and test the Python package
-	cd python && CARGO_TARGET_DIR=$(TARGET) $(VENV)/bin/python -m pytest
+	cd python && CARGO_TARGET_DIR=$(TARGET) $(VENV)/bin/python -m pytest --junit-xml "$(TIMES)/python/junit.xml"
 
 # maturin configures pyo3 differently from plain Cargo, and each would replace the other's build. With a setting of its own,
 # Cargo keeps both.
@@ -145,7 +180,7 @@ MATHEMATICS := --package silhouette-okvs --package silhouette-pir
 
 # The last line emulates a processor without dot products, which must get the same answers from the portable kernel.
 test-arm: setup ## Check ARM's kernel and the known answers of okvs and pir, under qemu
-	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-okvs --test known_answers
+	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-okvs --test integration known_answers::
 	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib the_kernel_for_arm -- --ignored
 	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin
 	QEMU_CPU=cortex-a72 tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin_hint
@@ -157,9 +192,8 @@ test-constant-time: setup ## Check that no secret changes which instructions an 
 LINTERS := $(CACHE)/linters/bin
 SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci bench/profile.sh deploy kind operator/kubectl-silhouette tests/tools tools)
 
-# Clippy's --all-targets leaves out the tests that plain `cargo test` does not run, hence the second call. The third
-# checks the libraries with only the features that their users get.
-lint: setup python-environment linters ## Check format, lints, types, documentation, scripts, workflows and dependencies
+# Clippy's --all-targets leaves out the tests that plain `cargo test` does not run, hence the second call.
+lint: setup python-environment linters ## Check format, lints, types, scripts, workflows and dependencies
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt --manifest-path bench/kernels/Cargo.toml --check
 	cd python && $(VENV)/bin/ruff format --check && $(VENV)/bin/ruff check && $(VENV)/bin/mypy
@@ -170,9 +204,12 @@ lint: setup python-environment linters ## Check format, lints, types, documentat
 	! "$$(go env GOROOT)/bin/gofmt" -d tools/programs 2>&1 | grep .
 	$(LINTERS)/actionlint -shellcheck $(LINTERS)/shellcheck .github/workflows/*
 	$(LINTERS)/cargo-deny --locked check --hide-inclusion-graph --allow duplicate bans licenses sources
-	PATH="$(LINTERS):$$PATH" $(CARGO) hakari generate --diff
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	$(CARGO) clippy --locked --workspace --test '*' -- -D warnings
+
+# These need builds of their own. Clippy's first call checks the libraries with only the features that their users get.
+lint-extras: setup hakari ## Check rustdoc, common/features, the libraries with few features, and bench/kernels
+	PATH="$(LINTERS):$$PATH" $(CARGO) hakari generate --diff
 	$(CARGO) clippy --locked --package silhouette-python -- -D warnings
 	$(CARGO) clippy --locked $(KERNELS_WORKSPACE) --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --document-private-items
@@ -181,7 +218,10 @@ audit: linters ## Look up the dependencies in the RustSec advisory database (nee
 	$(LINTERS)/cargo-deny --locked check advisories
 
 linters:
-	@tools/get-programs.sh "$(LINTERS)" cargo-deny cargo-hakari actionlint shellcheck
+	@tools/get-programs.sh "$(LINTERS)" cargo-deny actionlint shellcheck
+
+hakari:
+	@tools/get-programs.sh "$(LINTERS)" cargo-hakari
 
 include tests/tests.mk
 include web/web.mk
@@ -299,5 +339,5 @@ docs: setup ## Write the pages that are generated from the code
 docs-performance: setup ## Update the performance page and the figures of the README from the report
 	$(KERNELS) page .
 
-features: linters ## Write common/features/Cargo.toml, after a change of dependencies
+features: hakari ## Write common/features/Cargo.toml, after a change of dependencies
 	PATH="$(LINTERS):$$PATH" $(CARGO) hakari generate

@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
-# The order of `make ci`. A target's output appears once it has passed; that of the others comes last. Then a table shows
+# The order of `make ci` and `make ci-full`: lanes.sh PART..., where the parts are first-tier, extras and kind.
+#
+# A target's output appears once it has passed; that of the others comes last. Then a table shows
 # each target's times. The processor time leaves out Kubernetes' own programs and all that runs on kind.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -36,7 +38,26 @@ stage() {
     made+=($1 $2)
 }
 
-with_kind() {
+run_first_tier() {
+    timed test-tools
+    timed test-programs
+    made+=(python-environment)
+    # Everything else that compiles comes next, since a compiler would starve the nodes of a test. Cargo locks its target
+    # directory, so the second lane has the targets with directories of their own.
+    stage 'released-programs doctests python-package lint released-callers' 'web lint-browser test-scripts'
+    # Many of these tests mostly wait.
+    stage 'system test-released demo' 'test-api-server test-charts unit python test-browser test-documentation'
+    make --no-print-directory slowest-tests
+}
+
+run_extras() {
+    timed setup
+    stage 'lint-extras test-released-python' 'test-arm test-constant-time'
+}
+
+# kind runs alone. Beside the lanes, its API server can get so little processor time that it fails its probes and restarts.
+run_kind() {
+    timed kind-programs
     echo "ci: starting kind, with its output in $results/kind.log"
     kind/cluster.sh during .ci/lanes.sh on-kind "$results" "$begun" 2>"$results/kind.log"
     show kind
@@ -57,7 +78,7 @@ report() {
     done
     printf '\n%-20s %8s %8s %8s %8s\n' seconds start elapsed user system
     sort -s -n -k 2,2 "$results/times" | awk '{ printf "%-20s %8d %8d %8d %8d\n", $1, $2, $3, $4, $5 }'
-    printf '%-20s %8d %8d\n' 'make ci' 0 $SECONDS
+    printf '%-20s %8d %8d\n' total 0 $SECONDS
     if [ -n "$failed" ]; then
         tail --verbose --lines 5 "$results"/*.log
         echo "ci: these failed or were interrupted:$failed" >&2
@@ -77,16 +98,16 @@ trap report EXIT
 # When a run is stopped, make passes the signal on, and a second one would end the shell before its report.
 trap 'exit 143' TERM
 
-timed test-programs
-timed test-tools
-
 status=0 made=()
-# Everything else that compiles comes next, since a compiler would starve the nodes of a test. Cargo locks its target
-# directory, so the second lane has the targets with directories of their own.
-stage 'doctests python-package lint' 'released-callers test-arm web lint-browser test-scripts test-constant-time'
-# Many of these tests mostly wait.
-stage 'system test-released' 'test-api-server test-charts unit python test-browser test-documentation'
-
-# kind runs alone. Beside the lanes, its API server can get so little processor time that it fails its probes and restarts.
-with_kind </dev/null
+for part; do
+    case $part in
+    first-tier) run_first_tier ;;
+    extras) run_extras ;;
+    kind) run_kind </dev/null ;;
+    *)
+        echo "ci: there is no part $part" >&2
+        exit 2
+        ;;
+    esac
+done
 [ $status = 0 ]

@@ -16,23 +16,25 @@ ETCD := $(SILHOUETTE_KUBERNETES)/pinned/etcd
 KIND_TEST_THREADS ?= $(if $(TESTS),1,2)
 
 ##@ Tests with Kubernetes
-.PHONY: test-kubernetes test-api-server test-charts kind-image test-kind soak-kubernetes test-ipv6 docs-charts
+.PHONY: test-kubernetes test-api-server test-charts kind-image kind-programs test-kind soak-kubernetes test-ipv6 docs-charts
 
 test-kubernetes: test-api-server test-charts ## Run the next three, and test-image (needs root)
 	kind/cluster.sh during $(MAKE) test-kind test-image
 
 test-api-server: programs kubernetes-programs released-programs ## Test the operator against a real API server
-	$(TEST) $(TIME_LIMIT) --test kubernetes -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
+	$(TEST) $(TIME_LIMIT) --test kubernetes -- --show-output $(REPORT_TIME) --test-threads $(KUBERNETES_TEST_THREADS)
 
 test-charts: programs kubernetes-programs platform-servers ## Test the charts with Helm and a real API server, and the alerts with promtool
-	$(TEST) $(TIME_LIMIT) --test charts -- --show-output --test-threads $(SYSTEM_TEST_THREADS)
+	$(TEST) $(TIME_LIMIT) --test charts -- --show-output $(REPORT_TIME) --test-threads $(KUBERNETES_TEST_THREADS)
 
 # In a test, kubelets pull nothing: the image is put on every node. Only long tests need the released programs and the
 # definitions of other projects.
-kind-image: programs kind-up debug-image platform-servers \
+kind-image: kind-programs kind-up debug-image platform-servers \
 	$(if $(TESTS),released-programs $(SILHOUETTE_RELEASED)/$(V0_3_COMMIT)/silhouette-operator platform-definitions traefik)
 	@tools/get-programs.sh "$(SILHOUETTE_KIND)/bin" helm
 	kind/enter.sh kind load docker-image silhouette:$(VERSION)
+
+kind-programs: programs
 	$(TEST) --test kind --no-run
 
 test-kind: kind-image ## Install, publish, fail over, resize and update on kind (needs root)

@@ -5,7 +5,7 @@
 
 SOAK_REPEATED := histories durability simulators properties
 SOAK_ONCE := power interleavings year statistics sanitize kernels
-SOAK_OPTIONAL := sizes released-0.1 released-0.2 released-0.3 released-0.4
+SOAK_OPTIONAL := sizes released-0.1 released-0.2 released-0.3 released-0.4 released-0.5
 
 $(addprefix soak-build-,histories durability power interleavings year sizes): programs test-runner system-test-tools
 	$(TEST) --no-run --test system
@@ -64,12 +64,14 @@ soak-build-released-0.1: $(V0_1_PROGRAMS)
 soak-build-released-0.2: $(V0_2_PROGRAMS)
 soak-build-released-0.3: $(V0_3_PROGRAMS)
 soak-build-released-0.4: $(V0_4_PROGRAMS) python-package
+soak-build-released-0.5: $(V0_5_PROGRAMS) python-package released-programs web lint-browser
 soak-build-released-0.%: programs kubernetes-programs tools
 	$(TEST) --no-run --test released --test kubernetes
 
 # The tests that need an older release are ignored, and have its number in their names.
 soak-run-released-0.%:
 	tests/tools/require-tests.sh $(TEST) --no-fail-fast --test released --test kubernetes -- \
-		--ignored --test-threads $(SYSTEM_TEST_THREADS) 0_$*
+		--ignored --test-threads $(KUBERNETES_TEST_THREADS) 0_$*
 	tests/tools/check-released-callers.sh $(call commit-of,V0_$*)
 	$(if $(filter 1 2 3,$*),,tests/tools/check-released-python.sh $(call commit-of,V0_$*) $(VENV)/bin/python)
+	$(if $(filter 5,$*),PROGRAMS_0_5="$(SILHOUETTE_RELEASED)/$(V0_5_COMMIT)" $(MAKE) test-browser TESTS=parts)

@@ -5,6 +5,7 @@ SILHOUETTE_RELEASED ?= $(CACHE)/released
 export SILHOUETTE_RELEASED
 commit-of = $(shell awk -F '"' '/^const $(1): / { print $$2 }' tests/harness/src/binaries.rs)
 RELEASED_COMMIT := $(call commit-of,RELEASED)
+V0_5_COMMIT := $(call commit-of,V0_5)
 V0_4_COMMIT := $(call commit-of,V0_4)
 V0_3_COMMIT := $(call commit-of,V0_3)
 V0_2_COMMIT := $(call commit-of,V0_2)
@@ -13,7 +14,7 @@ V0_1_COMMIT := $(call commit-of,V0_1)
 WITH_PROMTOOL = PATH="$$PATH:$(SILHOUETTE_TOOLS)/platform"
 
 ##@ Tests with real nodes
-.PHONY: system test-documentation test-released released-callers
+.PHONY: system test-documentation test-released test-released-python released-callers
 .PHONY: test-scripts system-test-tools released-programs older-programs
 
 system: programs test-runner system-test-tools ## Test real nodes that are killed, paused, cut off, slowed down and wiped (TESTS=NAME selects some)
@@ -24,8 +25,10 @@ test-documentation: programs test-runner system-test-tools tools ## Run every co
 	@ln -sf "$$(go env GOROOT)/bin/go" "$(SILHOUETTE_TOOLS)/go"
 	$(SYSTEM_TEST) --test documentation
 
-test-released: programs test-runner released-programs released-callers python-package tools ## Test beside the last release (needs the Git history)
+test-released: programs test-runner released-programs released-callers tools ## Test beside the last release (needs the Git history)
 	$(SYSTEM_TEST) --test released
+
+test-released-python: programs python-package ## Run the last release's Python tests with today's package
 	tests/tools/check-released-python.sh $(RELEASED_COMMIT) $(VENV)/bin/python
 
 released-callers: setup
@@ -44,12 +47,13 @@ programs-of = $(addprefix $(SILHOUETTE_RELEASED)/$(1)/,silhouette-server silhoue
 
 released-programs: $(call programs-of,$(RELEASED_COMMIT))
 
+V0_5_PROGRAMS := $(call programs-of,$(V0_5_COMMIT))
 V0_4_PROGRAMS := $(call programs-of,$(V0_4_COMMIT))
 V0_3_PROGRAMS := $(call programs-of,$(V0_3_COMMIT))
 V0_2_PROGRAMS := $(call programs-of,$(V0_2_COMMIT))
 V0_1_PROGRAMS := $(SILHOUETTE_RELEASED)/$(V0_1_COMMIT)/silhouette-server
 
-older-programs: $(V0_4_PROGRAMS) $(V0_3_PROGRAMS) $(V0_2_PROGRAMS) $(V0_1_PROGRAMS)
+older-programs: $(V0_5_PROGRAMS) $(V0_4_PROGRAMS) $(V0_3_PROGRAMS) $(V0_2_PROGRAMS) $(V0_1_PROGRAMS)
 
 $(SILHOUETTE_RELEASED)/%/silhouette-server: | setup
 	tests/tools/build-released.sh $* $(@D) silhouettectl silhouette-server

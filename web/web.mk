@@ -26,15 +26,17 @@ web-tools:
 		echo "setup: Node.js is too old; install version 20 or newer, see https://nodejs.org" >&2; exit 1; }
 	cd web && npm ci --prefer-offline --no-audit --no-fund --loglevel error
 
-test-browser: programs released-programs web lint-browser traefik ## Test the package and its page in headless Chromium; screenshots go to web/build
+test-browser: programs released-programs web lint-browser traefik ## Test the package and its page in headless Chromium (TESTS=parts selects a file); screenshots go to web/build
 	@tools/setup.sh chromium openssl
+	@mkdir -p "$(TIMES)/browser"
 	cd web && PATH="$(TARGET)/debug:$(TARGET)/debug/examples:$(SILHOUETTE_TOOLS)/platform:$$PATH" \
 		RELEASED_PROGRAMS="$(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)" \
-		node --test --test-concurrency 1 --test-timeout 600000 --test-reporter spec build/tests/*.test.js
+		node --test --test-concurrency 1 --test-timeout 600000 --test-reporter spec --test-reporter-destination stdout \
+		--test-reporter junit --test-reporter-destination "$(TIMES)/browser/junit.xml" build/tests/$(TESTS)*.test.js
 
 lint-browser: web-tools
 	cd web && npx biome ci --error-on-warnings
-	tools/cargo-for.sh $(WASM_TARGET) clippy --package silhouette-web -- -D warnings
+	tools/cargo-for.sh $(WASM_TARGET) clippy --profile web --package silhouette-web -- -D warnings
 
 bench-browser: build web ## Measure the module's size, and a check in Chromium beside the last release's
 	@tools/setup.sh chromium

@@ -17,9 +17,12 @@ jobs:
         target:
           - soak MINUTES=30
           - soak PARTS=sizes
-          - soak PARTS="released-0.1 released-0.2 released-0.3 released-0.4"
+          - soak PARTS="released-0.1 released-0.2 released-0.3 released-0.4 released-0.5"
           - soak-kubernetes
           - bench-release
+          # These run as users type them: with optimised programs, and the default base image.
+          - kind-demo
+          - dist test-dist
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     env:

@@ -14,8 +14,13 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  everything:
-    name: Everything, on Linux x86-64
+  # Together, these jobs are `make ci-full`.
+  ci:
+    name: make ${{ matrix.target }}, on Linux x86-64
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [ci, ci-extras, ci-kind]
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     env:
@@ -31,12 +36,17 @@ jobs:
         with:
           components: clippy, rustfmt
           targets: aarch64-unknown-linux-gnu, wasm32-unknown-unknown
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.target }}
       - uses: mamba-org/setup-micromamba@v2
       # The image is also assembled for ARM, for which the runner's sources of packages have nothing.
       - name: Use the base image of releases
         run: sed -n 's/^ARG BASE=/SILHOUETTE_IMAGE_BASE=/p' Dockerfile >>"$GITHUB_ENV"
       # Network namespaces and kind need root.
-      - run: sudo --preserve-env env "PATH=$PATH" make ci
+      - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
+      - name: Let the cache read what root has built
+        run: sudo chown --recursive "$USER" target ~/.cargo
 
   readme:
     name: The README's commands, on ${{ matrix.runner }}

@@ -12,14 +12,17 @@ if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
     exit 1
 fi
 
-# A folder of its own: Cargo would mistake the crates of the copy for those of the checkout.
-mkdir -p "${CARGO_TARGET_DIR:-target}/released-callers"
-CARGO_TARGET_DIR=$(cd "${CARGO_TARGET_DIR:-target}/released-callers" && pwd)
+tools/setup.sh rsync
+mkdir -p "${CARGO_TARGET_DIR:=target}/released-callers"
+CARGO_TARGET_DIR=$(cd "$CARGO_TARGET_DIR" && pwd)
 export CARGO_TARGET_DIR
 
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
-git archive HEAD | tar -xmf - -C "$copy"
+# The working tree, so that a break shows before it is committed.
+rsync --recursive --links --perms --exclude /.git --filter ':- .gitignore' ./ "$copy"
+# The copy shares the checkout's build folder, where Cargo distinguishes their crates by their versions.
+sed "s/^version = \"[^\"]*/&-for-$commit/" Cargo.toml >"$copy/Cargo.toml"
 
 # replace TODAY RELEASED: puts a folder of the release, if it has one, in the place of today's.
 replace() {
@@ -41,5 +44,9 @@ dependencies=$(git -C "$OLDPWD" show "$commit:client/Cargo.toml" | sed -n '/^\[d
 cargo add --quiet --offline --package silhouettectl $dependencies
 # silhouette-graph 0.2 used this one.
 cargo add --quiet --offline --package silhouette-graph futures
+
+# In the lasting copy, a file gets a new date only when its content changes, so Cargo checks only that crate again.
+rsync --recursive --links --perms --checksum --delete ./ "$CARGO_TARGET_DIR/released-callers/$commit"
+cd "$CARGO_TARGET_DIR/released-callers/$commit"
 cargo check --package silhouettectl --bins
 cargo check --package silhouette-client --package silhouette-graph --package silhouette-okvs --package silhouette-pir --all-targets

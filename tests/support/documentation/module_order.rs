@@ -4,28 +4,36 @@ use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
 use regex::Regex;
 
 use super::page::root;
 
+/// A regular expression that is compiled only once, which takes longer than searching a file.
+macro_rules! regex {
+    ($pattern:literal) => {{
+        static REGEX: LazyLock<Regex> = LazyLock::new(|| Regex::new($pattern).expect("it is valid"));
+        &*REGEX
+    }};
+}
+
 /// The files of a module, which is named by its path without an extension, apart from those that only tests use.
 fn files_of(module: &Path) -> Vec<PathBuf> {
     let file = module.with_extension("rs");
     let source = fs::read_to_string(&file).expect("a module has a file");
-    let declaration = Regex::new(r"(?m)^(#\[cfg\(test\)\]\n)?(?:pub\S* )?mod (\w+);").expect("it is valid");
+    let declaration = regex!(r"(?m)^(#\[cfg\(test\)\]\n)?(?:pub\S* )?mod (\w+);");
     let children = declaration.captures_iter(&source).filter(|child| child.get(1).is_none());
     children.flat_map(|child| files_of(&module.join(&child[2]))).chain([file]).collect()
 }
 
 /// The modules that a file names after `crate::`, outside of its comments and tests.
 fn dependencies(source: &str) -> BTreeSet<String> {
-    let regex = |pattern| Regex::new(pattern).expect("it is valid");
-    let code = regex(r"(?s)#\[cfg\(test\)\]\nmod \w+ \{.*|//[^\n]*").replace_all(source, "");
-    let mut found: BTreeSet<_> = regex(r"crate::(\w+)").captures_iter(&code).map(|path| path[1].to_owned()).collect();
-    let innermost = regex(r"\{[^{}]*\}");
-    for list in regex(r"use crate::\{([^;]*)\};").captures_iter(&code) {
+    let code = regex!(r"(?s)#\[cfg\(test\)\]\nmod \w+ \{.*|//[^\n]*").replace_all(source, "");
+    let mut found: BTreeSet<_> = regex!(r"crate::(\w+)").captures_iter(&code).map(|path| path[1].to_owned()).collect();
+    let innermost = regex!(r"\{[^{}]*\}");
+    for list in regex!(r"use crate::\{([^;]*)\};").captures_iter(&code) {
         let mut list = list[1].to_owned();
         while innermost.is_match(&list) {
             list = innermost.replace_all(&list, "").into_owned();
@@ -44,7 +52,7 @@ fn nested_imports_count_by_their_first_module() {
 #[test]
 fn each_module_of_the_server_uses_only_those_above_it_in_the_table() {
     let page = fs::read_to_string(root().join("docs/internals/architecture.md")).expect("the page can be read");
-    let row = Regex::new(r"(?m)^\| \[(\w+)\]\(\.\./\.\./server/src/\w+\.rs").expect("it is valid");
+    let row = regex!(r"(?m)^\| \[(\w+)\]\(\.\./\.\./server/src/\w+\.rs");
     let (_, table) = page.split_once("| module |").expect("the page has the table");
     let order: Vec<_> = row.captures_iter(table).map(|row| row[1].to_owned()).collect();
     let source = root().join("server/src");

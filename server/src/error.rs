@@ -180,7 +180,9 @@ pub enum ApiError {
     #[error("this node is shutting down; use another one")]
     Draining,
     /// The node's disk has failed.
-    #[error("this node has stopped serving because its storage failed; use another one")]
+    #[error(
+        "this node has stopped serving because its storage failed; use another one, and see silhouettectl cluster status"
+    )]
     StorageFailed,
     /// The disks of most voters are nearly full.
     #[error(

@@ -15,7 +15,10 @@ use tokio::{
 };
 
 use super::{HeldRound, files::EncodingFiles, held::EncodingRegistry, stored_file::StoredFile};
-use crate::ids::{Digest, RoundUid};
+use crate::{
+    ids::{Digest, RoundUid},
+    storage::is_file_limit,
+};
 
 /// Bytes hashed at a time, which takes about a millisecond of one core ...
 const PIECE_BYTES: usize = 1 << 20;
@@ -111,7 +114,7 @@ async fn check_round(round: Arc<HeldRound>, files: &EncodingFiles) -> Result<Int
     Ok(IntegrityCheck { round, memory_is_intact, encoding_file_is_intact, hint_file_is_intact })
 }
 
-/// Whether a file with this length and digest is stored.
+/// Whether a file with this length and digest is stored. A lack of file descriptors does not count as damage.
 async fn is_stored(
     files: &EncodingFiles,
     uid: RoundUid,
@@ -122,7 +125,12 @@ async fn is_stored(
     // If a plaintext file is encrypted during the check, it is overwritten and replaced by a new file, which is then
     // checked.
     for _ in 0..2 {
-        if let Ok(file) = files.open_file(uid, digest).inspect(StoredFile::forget_cached)
+        let opened = files.open_file(uid, digest).inspect(StoredFile::forget_cached);
+        if opened.as_ref().is_err_and(is_file_limit) {
+            tracing::warn!(%uid, "skipped the check of a round's file; allow this process more open files (ulimit -Hn)");
+            return Ok(true);
+        }
+        if let Ok(file) = opened
             && file.length() == length as u64
             && has_digest(Source::File(file), length, hasher(), digest).await?
         {

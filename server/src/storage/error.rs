@@ -145,9 +145,7 @@ impl StorageError {
     /// disk.
     pub(super) fn is_too_many_open_files(&self) -> bool {
         match self {
-            Self::File { source, .. } => {
-                matches!(source.raw_os_error().map(Errno::from_raw), Some(Errno::EMFILE | Errno::ENFILE))
-            }
+            Self::File { source, .. } => is_file_limit(source),
             Self::Database { source, .. } => source.as_ref().contains("Too many open files"),
             _ => false,
         }
@@ -168,6 +166,11 @@ impl StorageError {
     pub(crate) fn damaged<E: std::fmt::Display>(record: &'static str) -> impl FnOnce(E) -> Self {
         move |error| Self::Damaged { record, why: error.to_string() }
     }
+}
+
+/// Whether this process, or the whole system, had too many open files.
+pub(crate) fn is_file_limit(error: &io::Error) -> bool {
+    matches!(error.raw_os_error().map(Errno::from_raw), Some(Errno::EMFILE | Errno::ENFILE))
 }
 
 /// Whether an error text is about a full disk. `RocksDB` passes on only the operating system's message.

@@ -273,6 +273,12 @@ impl Node {
     }
 }
 
+impl Answer {
+    fn cannot_write(&self) -> bool {
+        self.checks.iter().any(|check| check.name == "disk" && !check.ok)
+    }
+}
+
 impl From<NodeStatus> for Answer {
     fn from(status: NodeStatus) -> Self {
         let role = if status.leads() { "leader".to_owned() } else { status.identity.state.to_string() };

@@ -59,6 +59,8 @@ async fn a_check_without_file_descriptors_is_skipped_with_a_warning() -> Result<
     let content = Content::publish(&cluster).await?;
     set_limit(cluster.node_mut(0), "--nofile=8:").await?;
     cluster.node(0).logs("skipped the check of the database").await?;
+    cluster.node(0).logs("skipped the check of a round's file").await?;
+    ensure!(!cluster.node(0).log()?.contains("degraded"), "a sound file counts as damaged");
     set_limit(cluster.node_mut(0), "--nofile=1024:").await?;
     cluster.client()?.start_round("after", &RoundSpec::for_workers(1).max_pairs(1)).await?;
     content.check(&cluster).await?;

@@ -54,7 +54,8 @@ fn no_cluster(evidence: &Evidence<'_>) -> Finding {
         let size = [5, 3, 1].into_iter().find(|size| *size <= evidence.nodes.len()).unwrap_or_default();
         let endpoints = endpoints(&evidence.nodes[..size]).join(",");
         (
-            "create a cluster from 1, 3 or 5 of these nodes; if there was one before, these are not its disks"
+            "if there was a cluster before, these are not its disks: check --data-dir and the mounts; otherwise create one \
+             from 1, 3 or 5 of these nodes"
                 .to_owned(),
             format!("silhouettectl cluster create --endpoints {endpoints}"),
         )
@@ -266,8 +267,7 @@ fn behind_fence(evidence: &Evidence<'_>) -> Option<Finding> {
 /// Whether at least half of the voters that answer cannot write. Each of them has its own finding.
 fn lacks_working_disks(evidence: &Evidence<'_>) -> bool {
     let voters = evidence.own_answers().map(|(_, answer)| answer).filter(|answer| answer.role == "voter");
-    let (failed, working): (Vec<_>, Vec<_>) =
-        voters.partition(|voter| voter.checks.iter().any(|check| check.name == "disk" && !check.ok));
+    let (failed, working): (Vec<_>, Vec<_>) = voters.partition(|voter| voter.cannot_write());
     !failed.is_empty() && failed.len() >= working.len()
 }
 

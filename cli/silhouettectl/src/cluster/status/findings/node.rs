@@ -113,6 +113,8 @@ fn was_removed(evidence: &Evidence<'_>, answer: &Answer) -> bool {
 fn needs_own_finding(evidence: &Evidence<'_>, answer: &Answer, check: &str) -> bool {
     match (answer.role.as_str(), check) {
         (_, "disk" | "not-fenced") => true,
+        // A node that cannot write does not follow its leader either.
+        (_, "leader" | "caught-up") if answer.cannot_write() => false,
         // The node's role explains the failing check and has its own finding.
         ("uninitialised" | "removed" | "joining", _) => false,
         _ if was_removed(evidence, answer) || is_revoked(evidence, answer) => false,
@@ -151,12 +153,13 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
         ),
         "disk" if check.message.contains("lost synced writes") => (
             "it has stopped serving, and such a disk can make the cluster lose acknowledged pairs",
-            "replace it with a new node whose disk honours flushes, and check the disks of the other nodes",
+            "if it runs on a copy of its data directory, start it on the original; otherwise replace it with a new node \
+             whose disk honours flushes, and check the disks of the other nodes",
             replace(answer),
         ),
         "disk" if check.message.contains("was moved, unmounted or replaced") => (
             "it has stopped serving, so that its data is not split between two directories",
-            "put the original back, and the node restarts by itself; or stop the node, and start it with the new --data-dir",
+            "put the original back, and the node restarts by itself; or stop the node, and point --data-dir at the original",
             status(),
         ),
         "disk" if check.message.contains("Too many open files") => (

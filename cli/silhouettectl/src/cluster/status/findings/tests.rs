@@ -368,7 +368,8 @@ fn each_failing_check_says_why_it_matters_and_what_to_type() {
 #[test]
 fn a_disk_that_has_lost_synced_writes_is_to_be_replaced() {
     let check = Check { name: "disk".to_owned(), ok: false, message: "its disk has lost synced writes".to_owned() };
-    let lossy = Node { ready: false, ..with(2, |answer| answer.checks.push(check)) };
+    let consequence = Check { name: "leader".to_owned(), ok: false, message: "no leader is known".to_owned() };
+    let lossy = Node { ready: false, ..with(2, |answer| answer.checks.extend([check, consequence])) };
     assert_eq!(
         only(findings_of(&[node(1), lossy, node(3)])).command,
         "silhouettectl cluster add HOST:PORT --replaces 2"

@@ -61,6 +61,22 @@ impl Index {
         self.salt.hash(&[HOLE, node].concat())
     }
 
+    /// A key in normal form that is searched in place of a dummy or an invalid key.
+    pub(crate) const fn stand_in(&self) -> &'static [u8] {
+        if matches!(self.kind, KeyKind::Ip) { b"192.0.2.1" } else { b"dummy.example" }
+    }
+
+    /// How many hashes [`Self::search`] looks for in the deepest usual key.
+    pub(crate) fn usual_searches(&self) -> usize {
+        let (entries, sites) = match self.kind {
+            KeyKind::Text | KeyKind::Hex | KeyKind::Host => (1, 0),
+            KeyKind::Domain => (USUAL_LABELS, 1),
+            KeyKind::Url => (USUAL_LABELS + MAX_STEPS, 1),
+            KeyKind::Ip => (MAX_PREFIXES, 0),
+        };
+        entries + usize::from(self.has_holes) * (entries + sites)
+    }
+
     /// The entry that covers a key in normal form: the broadest below the key's last hole. `find` returns the value of a hash
     /// in the group's bucket. What it is asked does not depend on what it finds.
     pub(crate) fn search(

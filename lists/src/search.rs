@@ -3,7 +3,7 @@
 //! A key is in one part, but a reader fetches a bucket of every part for it. Otherwise servers would learn bits of its hash.
 //! If the parts share queries, that is the bucket with the same number in all of them.
 
-use std::{borrow::Cow, fmt, iter};
+use std::{borrow::Cow, fmt, hint::black_box, iter};
 
 use silhouette_lookup::Inconsistency;
 use subtle::{ConditionallySelectable as _, ConstantTimeEq as _};
@@ -15,6 +15,10 @@ use crate::{
     index::Index,
 };
 
+/// Once every bucket is fetched, further dummies only even out the time. Padding for that alone stops at this many lookups, so that
+/// a huge number stays cheap in a short list.
+const MOST_LOOKUPS_FOR_TIME: u32 = 1_024;
+
 /// A lookup of keys in a hashed list.
 pub struct Search {
     index: Index,
@@ -23,6 +27,8 @@ pub struct Search {
     /// The group of each key, and then of each dummy.
     groups: Vec<KeyHash>,
     parts: Vec<PartSearch>,
+    /// Each key takes at least this many searches of its bucket, so that the time until the next call does not show its depth.
+    least_searches: usize,
 }
 
 /// What a lookup fetches of one part.
@@ -50,18 +56,25 @@ impl Search {
             let mut random = KeyHash([0; 16]);
             getrandom::fill(&mut random.0)?;
             // A dummy does the same work, so that the time until the request does not show the number of keys.
-            let group = manifest.index.group_of(key.unwrap_or(b"dummy.example"));
+            let group = manifest.index.group_of(key.unwrap_or(manifest.index.stand_in()));
             Ok(if key.is_some() { group } else { random })
         };
         let most_buckets = manifest.parts.iter().map(|part| part.layout.buckets).max().unwrap_or(0);
-        let lookups = lookups.min(most_buckets.into()).max(keys.len() as u64) as usize;
+        let lookups = lookups.min(most_buckets.max(MOST_LOOKUPS_FOR_TIME).into()).max(keys.len() as u64) as usize;
         let padded = keys.iter().map(|key| key.as_deref().ok()).chain(iter::repeat(None)).take(lookups);
         let groups = padded.map(group_or_dummy).collect::<Result<Vec<_>, getrandom::Error>>()?;
         let shared = manifest.shares_queries().then(|| own_buckets(&manifest.parts, &groups));
         let numbers =
             |part| shared.clone().unwrap_or_else(|| groups.iter().map(|group| bucket_in(part, *group)).collect());
         let parts = manifest.parts.iter().map(|part| PartSearch::new(*part, numbers(part))).collect();
-        Ok(Self { index: manifest.index.clone(), hash_digits: manifest.hash_digits(), keys, groups, parts })
+        let (index, least_searches) = (manifest.index.clone(), manifest.index.usual_searches());
+        Ok(Self { index, hash_digits: manifest.hash_digits(), keys, groups, parts, least_searches })
+    }
+
+    /// Lets shallow keys take less time than deep ones, for buckets that come from a download and not from a server's answer.
+    #[must_use]
+    pub fn in_download(self) -> Self {
+        Self { least_searches: 0, ..self }
     }
 
     /// For each part, the keys to look up in its round, all in the same way. If the parts
@@ -79,15 +92,12 @@ impl Search {
         // All are checked before any error is reported, so that its time does not show which bucket was damaged.
         let checked: Vec<_> = self.parts.iter().zip(found).map(|(part, found)| part.check(found)).collect();
         let checked = checked.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let verdict = |(position, key): (usize, &Result<Vec<u8>, InvalidKey>)| match key {
-            // A hash of another length is searched like any other, so that it takes as long.
-            Ok(key) => match (self.find(position, key, &checked), self.hash_digits) {
-                (_, Some(digits)) if key.len() != digits => Verdict::Invalid(InvalidKey::wrong_length(digits)),
-                (hit, _) => hit.map_or(Verdict::Unlisted, Verdict::Listed),
-            },
-            Err(problem) => Verdict::Invalid(*problem),
-        };
-        Ok(self.keys.iter().enumerate().map(verdict).collect())
+        Ok(self.verdicts_by(|position, hash| {
+            // Every part is searched, since their buckets differ in length.
+            let parts = self.parts.iter().zip(&checked);
+            let mut values: Vec<_> = parts.map(|(part, found)| found[part.positions[position]].find(hash)).collect();
+            values.swap_remove(part_of(self.groups[position].partition(), self.parts.len()))
+        }))
     }
 
     /// Like [`Search::verdicts`], followed by [`Verdict::into_hits`].
@@ -95,15 +105,30 @@ impl Search {
         Verdict::into_hits(self.verdicts(buckets)?)
     }
 
-    /// Searches the checked buckets of all parts for the key at this position.
-    fn find(&self, position: usize, key: &[u8], checked: &[Vec<Bucket<'_>>]) -> Option<Hit> {
-        let group = self.groups[position];
-        self.index.search(key, group, |hash| {
-            // Every part is searched, since their buckets differ in length.
-            let parts = self.parts.iter().zip(checked);
-            let mut values: Vec<_> = parts.map(|(part, found)| found[part.positions[position]].find(hash)).collect();
-            values.swap_remove(part_of(group.partition(), self.parts.len()))
-        })
+    /// `find` returns the value of a hash in the bucket of a position. Dummies and invalid keys are searched like valid ones, so
+    /// that the time until the next call does not show how many there are.
+    pub(crate) fn verdicts_by(&self, mut find: impl FnMut(usize, KeyHash) -> Option<Vec<u8>>) -> Vec<Verdict> {
+        let search = |position| black_box(self.search(position, |hash| find(position, hash)));
+        let hits: Vec<_> = (0..self.groups.len()).map(search).collect();
+        let verdict = |(key, hit): (&Result<Vec<u8>, InvalidKey>, Option<Hit>)| match (key, self.hash_digits) {
+            (Err(problem), _) => Verdict::Invalid(*problem),
+            (Ok(key), Some(digits)) if key.len() != digits => Verdict::Invalid(InvalidKey::wrong_length(digits)),
+            (Ok(_), _) => hit.map_or(Verdict::Unlisted, Verdict::Listed),
+        };
+        self.keys.iter().zip(hits).map(verdict).collect()
+    }
+
+    fn search(&self, position: usize, mut find: impl FnMut(KeyHash) -> Option<Vec<u8>>) -> Option<Hit> {
+        let (group, stand_in, mut searches) = (self.groups[position], self.index.stand_in(), 0);
+        let key = self.keys.get(position).and_then(|key| key.as_deref().ok()).unwrap_or(stand_in);
+        let hit = self.index.search(key, group, |hash| {
+            searches += 1;
+            find(hash)
+        });
+        for _ in searches..self.least_searches {
+            black_box(find(self.index.entry_hash(group, black_box(stand_in))));
+        }
+        hit
     }
 }
 

@@ -294,3 +294,33 @@ fn a_source_is_recognised_in_the_next_list_by_its_identity_and_not_its_position(
     let sizes: Vec<_> = sizes.iter().map(|size| (size.entries, size.previous)).collect();
     assert_eq!(sizes, [(1, Some(7)), (2, None), (3, Some(25)), (0, Some(1_200))]);
 }
+
+#[test]
+fn the_number_of_searches_shows_neither_how_many_keys_there_are_nor_how_deep_or_valid() {
+    const LOOKUPS: u64 = 3;
+    let deep = format!("a.b.c.d.e.f.evil.example/{}", "x/".repeat(40));
+    for (kind, entry, hole, keys) in [
+        (KeyKind::Url, "evil.example", "evil.example/ok", [&deep[..], "news.example", "(invalid) key"]),
+        (KeyKind::Domain, "evil.example", "ok.evil.example", [&deep[..], "192.0.2.1", "(invalid) key"]),
+        (KeyKind::Ip, "192.0.2.0/24", "192.0.2.2", ["192.0.2.1", "2001:db8::1", "news.example"]),
+    ] {
+        for holes in [&[][..], &[hole]] {
+            let mut allowlist = Allowlist::new(kind).unwrap();
+            holes.iter().try_for_each(|hole| allowlist.add(hole.as_bytes())).unwrap();
+            let mut list = allowlist.into_builder();
+            list.add(entry.as_bytes(), b"").unwrap();
+            let manifest = Served::new(list.finish().unwrap(), "s/1", None).manifest();
+            let count = |keys: &[&str]| {
+                let mut searches = 0;
+                search(&manifest, keys, LOOKUPS).verdicts_by(|_, _| {
+                    searches += 1;
+                    None
+                });
+                searches
+            };
+            for some in [&[][..], &keys[..1], &keys[1..2], &keys[2..]] {
+                assert_eq!(count(some), count(&keys), "{kind} with the holes {holes:?}: {some:?}");
+            }
+        }
+    }
+}

@@ -90,7 +90,7 @@ impl List {
         }
         let (question, part_keys) = self.question(keys, lookups)?;
         let values = self.files.encodings.iter().zip(part_keys).map(|(encoding, keys)| encoding.get_all(&keys));
-        question.verdicts(values.collect())
+        question.in_download().verdicts(values.collect())
     }
 
     /// All parts together if they share queries, and otherwise each alone.

@@ -24,6 +24,11 @@ pub(crate) enum Question {
 }
 
 impl Question {
+    /// See [`Search::in_download`].
+    pub(crate) fn in_download(self) -> Self {
+        if let Self::Buckets(search) = self { Self::Buckets(search.in_download()) } else { self }
+    }
+
     /// Returns the verdict of each key, from the values of each part.
     pub(crate) fn verdicts(self, parts: Vec<Values>) -> Result<Vec<Verdict>, LookupError> {
         match self {

@@ -51,6 +51,7 @@ pub use held::{HeldRound, MismatchError};
 use parking_lot::Mutex;
 pub use recipe::{DecryptedChunks, Pairs, Recipe, RecipeError};
 use reconciler::EncodingReconciler;
+pub(crate) use rehash::is_intact_in_memory;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -41,13 +41,13 @@ pub enum ApiError {
         round: RoundName,
     },
     /// No round of this series is Ready.
-    #[error("series {series} has no round that is Ready; see silhouettectl series list")]
+    #[error("no list of series {series} is served here; check its name, and that it has been published")]
     SeriesNotFound { series: RoundId },
     /// A mirror's catalogue has no such round. If its settings exclude the round, that says nothing about the cluster.
     #[error("round {round} not found among the Ready rounds that this mirror serves")]
     NotMirrored { round: RoundName, is_excluded: bool },
     /// A mirror's catalogue has no round of this series.
-    #[error("series {series} has no round among the Ready rounds that this mirror serves")]
+    #[error("no list of series {series} is served by this mirror; check its name, and that it has been published")]
     SeriesNotMirrored { series: RoundId, is_excluded: bool },
     /// Mirrors hold no raw pairs, and without TLS nothing that forbids downloads.
     #[error("round {id} is plain or forbids downloads, so this mirror does not serve it; call a node")]

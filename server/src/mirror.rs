@@ -19,6 +19,7 @@
 mod catalogue;
 mod copier;
 mod founding;
+mod integrity;
 mod upstream;
 
 use std::{
@@ -97,6 +98,7 @@ impl Mirror {
             self.keep_confirming(upstream(), &access),
             self.keep_copying(upstream(), Lane::Small),
             self.keep_copying(upstream(), Lane::Large),
+            self.keep_checking_memory(),
         );
     }
 

@@ -1,5 +1,6 @@
 //! A mirror answers lookups in its rounds, for as long as the cluster confirms them, and does nothing else.
 
+mod damage;
 mod downloads;
 mod lists;
 mod memory;

@@ -174,7 +174,13 @@ impl Caller {
 
     /// Fails if the caller may not use the first round of this series, whether there is one or not.
     pub(crate) fn check_series(&self, series: &RoundId) -> Result<(), ApiError> {
-        self.check_example(&format!("{series}/1"), format_args!("series {series}"))
+        match self.check_example(&format!("{series}/1"), format_args!("series {series}")) {
+            // A visitor is far more likely to have mistyped the name than to have forgotten a token.
+            Err(ApiError::Forbidden { why }) if self.is_anonymous => Err(ApiError::Forbidden {
+                why: format!("no such list is served to the public; check its name ({why})"),
+            }),
+            outcome => outcome,
+        }
     }
 
     /// Fails if the caller's own patterns are narrower than this one.

@@ -82,11 +82,11 @@ pub struct Arguments {
     #[arg(long, value_name = "HOST:PORT")]
     pub advertise_http_addr: Option<String>,
 
-    /// IP address and port at which browsers look keys up [default: none].
+    /// IP address and port at which browsers and programs look keys up by URL [default: none].
     #[arg(long, global = true, value_name = "IP:PORT")]
     pub web_addr: Option<SocketAddr>,
 
-    /// Origins of the pages that may use --web-addr, such as `https://app.example`, or `*` for all.
+    /// Origins of the pages that may use --web-addr, such as `https://app.example`, or `*` for all [default: none].
     #[arg(long, global = true, value_name = "ORIGIN,..", value_delimiter = ',')]
     pub web_origins: Option<Vec<String>>,
 

@@ -248,7 +248,6 @@ fn check_web(web: &WebSection, checks: &mut Checks<'_>) {
                  case, without a path, a final slash, a wildcard or a default port; {origin:?} is not one"
             ),
         ),
-        (_, Some(_), true) => checks.require(false, ["web.addr"], "needs the pages that may use it: set --web-origins"),
         (_, None, false) => checks.require(false, ["web.origins"], "needs an address to listen on: set --web-addr"),
         _ => {}
     }

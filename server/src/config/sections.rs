@@ -99,10 +99,11 @@ fn loopback<const PORT: u16>() -> SocketAddr {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct WebSection {
-    /// IP address and port to listen on. Default: none, so browsers get no answers.
+    /// IP address and port to listen on. Default: none, so nobody can read at a URL.
     #[schemars(extend("format" = ADDRESS_FORMAT))]
     pub addr: Option<SocketAddr>,
-    /// Origins of the pages that may make lookups, such as `https://app.example`; `*` allows every page.
+    /// Origins of the pages that may make lookups, such as `https://app.example`; `*` allows every page. Programs need
+    /// no entry.
     pub origins: Vec<String>,
     /// Time limit for a request to arrive and for its answer to begin.
     #[serde(with = "WithUnit")]
@@ -262,7 +263,7 @@ pub struct EncodingSection {
     /// `rounds.encoding_threads`.
     pub threads: Option<u32>,
     /// Time between integrity checks, which read the data directory and the encodings in memory to detect corruption.
-    /// The node hashes at most 32 MiB of encodings per second.
+    /// A node or mirror hashes at most 32 MiB of encodings per second.
     #[serde(with = "WithUnit")]
     pub rehash_interval: Duration,
 }

@@ -1,4 +1,4 @@
-//! Answers the lookups and downloads of browsers, by gRPC-Web over HTTP/1.1, on an address of its own.
+//! Answers the lookups and downloads of browsers and other readers at a URL, by gRPC-Web over HTTP/1.1, on an address of its own.
 //!
 //! The client address would not do: its TLS handshake asks for a certificate, at which a browser may show a dialog, and
 //! browsers would compete with workers for its connections.

@@ -105,13 +105,17 @@ impl Source {
 
 async fn check_round(round: Arc<HeldRound>, files: &EncodingFiles) -> Result<IntegrityCheck, JoinError> {
     let (uid, encoding, hint) = (round.uid(), round.encoding_digest(), round.hint_digest());
-    let (hint_bytes, content_bytes) = (round.hint().len(), round.content().len());
-    let memory_is_intact = has_digest(Source::Hint(Arc::clone(&round)), hint_bytes, hint_hasher(), hint).await?
-        && has_digest(Source::Content(Arc::clone(&round)), content_bytes, Hasher::new(), round.content_digest())
-            .await?;
+    let (hint_bytes, memory_is_intact) = (round.hint().len(), is_intact_in_memory(&round).await?);
     let encoding_file_is_intact = is_stored(files, uid, encoding, round.encoding_bytes(), file_hasher).await?;
     let hint_file_is_intact = hint_bytes == 0 || is_stored(files, uid, hint, hint_bytes, hint_hasher).await?;
     Ok(IntegrityCheck { round, memory_is_intact, encoding_file_is_intact, hint_file_is_intact })
+}
+
+/// Whether the hint and the content of a round are as they were when it was loaded.
+pub(crate) async fn is_intact_in_memory(round: &Arc<HeldRound>) -> Result<bool, JoinError> {
+    let (hint, content) = (Source::Hint(Arc::clone(round)), Source::Content(Arc::clone(round)));
+    Ok(has_digest(hint, round.hint().len(), hint_hasher(), round.hint_digest()).await?
+        && has_digest(content, round.content().len(), Hasher::new(), round.content_digest()).await?)
 }
 
 /// Whether a file with this length and digest is stored. A lack of file descriptors does not count as damage.

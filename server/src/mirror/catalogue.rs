@@ -9,6 +9,7 @@ use std::{
     cmp::Reverse,
     collections::BTreeMap,
     mem,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -21,6 +22,7 @@ use silhouette_proto::series_of;
 use super::Founding;
 use crate::{
     config::ContactTimeouts,
+    encoding::HeldRound,
     error::{ApiError, RoundName},
     ids::{RoundId, RoundUid},
     telemetry::ListFigures,
@@ -185,6 +187,23 @@ impl Catalogue {
         // A series has at most one stand-in. At the next confirmation its successor may be deleted, and it would be served again.
         let stand_in = self.rounds.values().find(|entry| entry.is_stand_in && self.is_superseded(entry))?.listed.uid;
         self.rounds.remove(&stand_in)?.content.into_copy()
+    }
+
+    /// Every round in memory, including each part of a list.
+    pub(super) fn held_parts(&self) -> impl Iterator<Item = &Arc<HeldRound>> {
+        self.rounds.values().flat_map(Entry::held_parts)
+    }
+
+    /// Drops the copy that this part belongs to, so that its round is missing again. Earlier lists of its series go too, or they
+    /// would come back into service meanwhile.
+    pub(super) fn drop_damaged(&mut self, part: RoundUid) -> Vec<RoundCopy> {
+        let has_part = |entry: &&Entry| entry.listed.uid == part || entry.listed.parts.contains(&part);
+        let Some(damaged) = self.rounds.values().find(has_part) else { return Vec::new() };
+        let earlier =
+            self.lists_of(damaged.series()).filter(|list| list.is_held() && list.recency() < damaged.recency());
+        let uids: Vec<_> = earlier.chain([damaged]).map(|entry| entry.listed.uid).collect();
+        let take_copy = |uid| mem::replace(&mut self.rounds.get_mut(uid)?.content, Content::Missing(None)).into_copy();
+        uids.iter().filter_map(take_copy).collect()
     }
 
     fn note_completeness(&mut self) {

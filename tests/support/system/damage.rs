@@ -1,10 +1,12 @@
-//! Corrupts the files of nodes, as bad disks do.
+//! Corrupts the files and the memory of servers, as bad hardware does.
 
 use std::{
     fs,
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
 };
 
+use aho_corasick::AhoCorasick;
 use anyhow::{Context as _, Result, ensure};
 use silhouette_harness::node::Node;
 
@@ -36,4 +38,21 @@ pub fn flip_byte_of_pairs(node: &Node) -> Result<()> {
     // The first block of data begins the file; a chunk is longer than this.
     content[200] ^= 1;
     fs::write(&table, content).with_context(|| format!("cannot write {}", table.display()))
+}
+
+/// Flips a bit wherever a running server has these bytes in its memory. This needs root on Linux.
+pub fn flip_bit_in_memory(server: &mut Node, bytes: &[u8]) -> Result<()> {
+    let (process, finder) = (server.process()?, AhoCorasick::new([bytes])?);
+    process.pause()?;
+    let memory = fs::File::options().read(true).write(true).open(format!("/proc/{}/mem", process.id()))?;
+    for line in fs::read_to_string(format!("/proc/{}/maps", process.id()))?.lines() {
+        let Some((start, end)) = line.split_once(" rw").and_then(|(range, _)| range.split_once('-')) else { continue };
+        let (start, end) = (u64::from_str_radix(start, 16)?, u64::from_str_radix(end, 16)?);
+        let mut content = vec![0; (end - start) as usize];
+        memory.read_exact_at(&mut content, start)?;
+        for found in finder.find_iter(&content) {
+            memory.write_all_at(&[bytes[0] ^ 1], start + found.start() as u64)?;
+        }
+    }
+    process.resume()
 }

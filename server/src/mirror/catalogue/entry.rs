@@ -148,6 +148,11 @@ impl Entry {
         matches!(self.content, Content::Held(_))
     }
 
+    pub(super) fn held_parts(&self) -> impl Iterator<Item = &Arc<HeldRound>> {
+        let copy = if let Content::Held(copy) = &self.content { Some(copy) } else { None };
+        copy.into_iter().flat_map(RoundCopy::rounds).map(|round| &round.held)
+    }
+
     pub(super) fn held_bytes(&self) -> u64 {
         if let Content::Held(copy) = &self.content { copy.bytes() } else { 0 }
     }

@@ -367,3 +367,11 @@ fn a_rebuilt_cluster_does_not_prolong_the_day_of_an_earlier_list() {
     assert_eq!(served_at(&catalogue, OldLists::Accepted, end), None);
     assert_eq!(confirm(&mut catalogue, &[], end), ["list/7"]);
 }
+
+#[test]
+fn a_damaged_list_is_copied_again_and_does_not_bring_its_predecessor_back() {
+    let mut catalogue = holding(&[1, 2, 100], Instant::now());
+    assert_eq!(ids(&catalogue.drop_damaged(uid(2))), ["list/1", "list/2"]);
+    assert_eq!(to_copy(&catalogue, Lane::Small)[0], "list/2");
+    assert_eq!(catalogue.held_rounds(), 1);
+}

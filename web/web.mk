@@ -19,6 +19,7 @@ web: setup web-tools ## Build the TypeScript package and its WebAssembly, into w
 	rm -rf web/build
 	cd web && npx tsc
 	printf 'export const WASM = "%s";\n' "$$(gzip -9n <"$(WASM)" | base64 | tr -d '\n')" >web/build/src/wasm.js
+	install -m 644 "$(WASM)" web/build/src/silhouette.wasm
 
 web-tools:
 	@tools/setup.sh npm
@@ -36,6 +37,7 @@ test-browser: programs released-programs web lint-browser traefik ## Test the pa
 
 lint-browser: web-tools
 	cd web && npx biome ci --error-on-warnings
+	cd tests/proxies && ../../web/node_modules/.bin/biome ci --error-on-warnings --indent-style space --line-width 120 reader.js
 	tools/cargo-for.sh $(WASM_TARGET) clippy --profile web --package silhouette-web -- -D warnings
 
 bench-browser: build web ## Measure the module's size, and a check in Chromium beside the last release's

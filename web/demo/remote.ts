@@ -1,5 +1,6 @@
 /** The page of the demonstration in front of a mirror or node that already runs. */
 
+import { firstCause } from "../src/advice.js";
 import { connect, type LookupDetails, SilhouetteError } from "../src/index.js";
 import { type Settings, servePage } from "./demo.js";
 import type { Site } from "./site.js";
@@ -55,10 +56,4 @@ async function tryLookup({ url, series, ...options }: Settings, origin: string):
     const problem = error.reason === "UNREACHABLE" ? `cannot reach ${url}: ${firstCause(error)}` : error.message;
     throw new Error([problem, ADVICE[error.reason] ?? []].flat().join("\n"));
   }
-}
-
-/** The message of the error at the end of a chain of causes, such as a refused connection or an unknown CA. */
-function firstCause(error: Error): string {
-  const cause = error instanceof AggregateError ? error.errors[0] : error.cause;
-  return cause instanceof Error ? firstCause(cause) : error.message.trim();
 }

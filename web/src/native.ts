@@ -53,6 +53,11 @@ export function compile(): Promise<WebAssembly.Module> {
   return compiled;
 }
 
+/** Uses a module that the platform has compiled, in place of the embedded one. */
+export function useModule(module: WebAssembly.Module): void {
+  compiled = Promise.resolve(module);
+}
+
 async function unpackAndCompile(): Promise<WebAssembly.Module> {
   const unpacked = new Blob([fromBase64(WASM)]).stream().pipeThrough(new DecompressionStream("gzip"));
   const bytes = await new Response(unpacked).arrayBuffer();

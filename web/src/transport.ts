@@ -1,5 +1,6 @@
 /** Calls a node by gRPC-Web, and repeats requests that fail. */
 
+import { explainNetworkError, explainResponse } from "./advice.js";
 import { SilhouetteError } from "./error.js";
 import { FrameReader, frame } from "./frames.js";
 import { Link } from "./link.js";
@@ -11,6 +12,7 @@ import { Deadline, Queue } from "./waiting.js";
 const TEMPORARY_CODES = ["8", "14"];
 /** The HTTP statuses of a proxy that limits rates, or that cannot reach one of its servers. */
 const TEMPORARY_STATUSES = [429, 502, 503, 504];
+const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 /**
  * How many network errors end a request while the server has never answered this client. A page cannot tell a proxy's refusal
  * from a wrong URL or origin, and those should not take the whole timeout to show. But if one of two servers behind a proxy is
@@ -26,6 +28,7 @@ const BRIEF_ATTEMPTS = 3;
 export class Endpoint {
   readonly link: Link;
   hasAnswered = false;
+  #redirects = false;
   /** The last temporary failure, unless an answer has arrived since. */
   failure: SilhouetteError | undefined;
 
@@ -35,6 +38,23 @@ export class Endpoint {
     readonly fetch: typeof globalThis.fetch,
   ) {
     this.link = Link.to(url);
+  }
+
+  /**
+   * Sends a request. A redirect can turn it into a GET, whose cached response would let the server recognise this browser even
+   * after a restart. So redirects are followed only without the cache. Always doing without it would repeat every preflight.
+   */
+  async send(method: string, request: RequestInit & { body: Uint8Array<ArrayBuffer> }): Promise<Response> {
+    const { fetch } = this;
+    const url = new URL(`silhouette.v1.Retrieval/${method}`, this.url);
+    if (!this.#redirects) {
+      const response = await fetch(url, { ...request, redirect: "manual" });
+      if (response.type !== "opaqueredirect" && !REDIRECT_STATUSES.includes(response.status)) return response;
+      response.body?.cancel?.().catch(() => {});
+      this.#redirects = true;
+    }
+    // Node.js 20 can send a body a second time only if it is a Blob.
+    return fetch(url, { ...request, body: new Blob([request.body]), cache: "no-store" });
   }
 
   noteAnswer(): void {
@@ -142,14 +162,14 @@ export class Requests {
   async #post({ method, request, onMessage }: Exchange, signal: AbortSignal, onAnswer: () => void): Promise<Outcome> {
     const message = request();
     if (message.length === 0) return "answered";
-    const { url, token, fetch } = this.#endpoint;
+    const { token } = this.#endpoint;
     const headers = new Headers({ "content-type": "application/grpc-web+proto", "x-grpc-web": "1" });
     if (token !== undefined) headers.set("authorization", `Bearer ${token}`);
     const body = frame(message);
     this.bytesSent += body.length;
     let response: Response;
     try {
-      response = await fetch(new URL(`silhouette.v1.Retrieval/${method}`, url), {
+      response = await this.#endpoint.send(method, {
         method: "POST",
         headers,
         body,
@@ -190,25 +210,16 @@ export class Requests {
     return { error, afterMs: Math.max(Number(status.get("grpc-retry-pushback-ms")) || 0, 0) };
   }
 
-  /** A browser does not tell a page why a request failed, nor the status of a response without CORS headers. */
   #onNetworkError(cause: unknown): TemporaryFailure {
     const { url, hasAnswered } = this.#endpoint;
-    const advice = hasAnswered
-      ? "it has answered before, so the network or the server is down, or a proxy refuses without CORS headers"
-      : `check that it is a node's --web-addr, that its --web-origins has ${pageOrigin()}, and that any content ` +
-        "security policy allows it in connect-src";
-    return { error: new SilhouetteError("UNREACHABLE", `cannot reach ${url}; ${advice}`, { cause }), afterMs: 0 };
+    const message = `cannot reach ${url}${explainNetworkError(cause, hasAnswered)}`;
+    return { error: new SilhouetteError("UNREACHABLE", message, { cause }), afterMs: 0 };
   }
 
-  #onHttpError({ status, headers }: Response): TemporaryFailure {
-    const answered = `answered with HTTP status ${status}`;
-    if (TEMPORARY_STATUSES.includes(status)) {
-      const advice = status === 429 ? "look up less often, or raise the proxy's limit" : "check the servers behind it";
-      return { error: this.#foreign(`${answered}; try again later, and ${advice}`), afterMs: retryAfterMs(headers) };
-    }
-    // Extensions, and pages that share the origin of a proxy, get to see the node's refusal.
-    if (status === 403) throw this.#foreign(`${answered}; add ${pageOrigin()} to the node's --web-origins`);
-    throw this.#foreign(`does not act as a node's --web-addr: it ${answered}`);
+  #onHttpError(response: Response): TemporaryFailure {
+    const error = this.#foreign(explainResponse(response));
+    if (!TEMPORARY_STATUSES.includes(response.status)) throw error;
+    return { error, afterMs: retryAfterMs(response.headers) };
   }
 
   #readRefusal(status: Headers): SilhouetteError {
@@ -224,10 +235,6 @@ export class Requests {
   #foreign(problem: string): SilhouetteError {
     return new SilhouetteError("FOREIGN", `${this.#endpoint.url} ${problem}`);
   }
-}
-
-function pageOrigin(): string {
-  return globalThis.location?.origin ?? "the page's origin";
 }
 
 /** The wait that a header `Retry-After` asks for, which is a number of seconds or a date; otherwise 0. */

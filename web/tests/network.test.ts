@@ -1,9 +1,12 @@
 /** Many lookups at once, aborted ones, and a proxy that refuses them, in Chromium. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { JSHandle } from "playwright-core";
-import type { Series } from "../src/index.js";
+import { connect, type Series } from "../src/index.js";
 import { connectIn, seriesIn } from "./chromium.js";
 import { changeField, changing, type Handler, type Reply } from "./proxy.js";
 import { FILLER, Testbed } from "./testbed.js";
@@ -271,4 +274,31 @@ test("a page can name the node by a relative URL, and then sends neither cookies
   }
   assert.doesNotMatch(JSON.stringify(proxy.calls.map((call) => call.headers)), /visitor|phishing/);
   await assert.rejects(connectIn(page, "lists.example"), /is not a URL/);
+});
+
+test("a server cannot tag a browser through a redirect to a response that is cached", async (context) => {
+  const returnedTags: unknown[] = [];
+  let description: Buffer | undefined;
+  const tagger = createServer(({ headers, method }, response) => {
+    if (method === "GET") returnedTags.push(headers["if-none-match"]);
+    const tag = { etag: '"visitor-7"', "cache-control": "no-cache", "content-type": "application/grpc-web+proto" };
+    response.writeHead(200, { ...CORS, "access-control-allow-headers": "*", ...tag }).end(description);
+  });
+  await once(tagger.listen(0, "127.0.0.1"), "listening");
+  context.after(() => tagger.close().closeAllConnections());
+  const location = `http://127.0.0.1:${(tagger.address() as AddressInfo).port}/`;
+  proxy.handler = async ({ method }, forward) => {
+    if (method !== "GetShape") return forward();
+    description = (await forward()).body;
+    return { status: 303, headers: { ...CORS, location } };
+  };
+  for (let visit = 0; visit < 3; visit++) assert.equal(await (await testbed.open("sites")).has(LISTED), true);
+  assert.deepEqual(new Set(returnedTags), new Set([undefined]));
+});
+
+test("a list that has moved is still read, in a page and in Node.js", async () => {
+  const moved = `http://${testbed.node.webAddress}/silhouette.v1.Retrieval`;
+  proxy.handler = async ({ method }) => ({ status: 308, headers: { ...CORS, location: `${moved}/${method}` } });
+  assert.equal(await (await testbed.open("sites")).has(LISTED), true);
+  assert.equal(await (await connect(proxy.url)).series("sites").has(LISTED), true);
 });

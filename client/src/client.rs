@@ -136,6 +136,12 @@ impl Client {
         self.network.warnings.take()
     }
 
+    /// If a call has been waiting for at least this long, names its server and what that last did, for programs that show their
+    /// users why nothing happens.
+    pub fn waiting_for(&self, at_least: Duration) -> Option<String> {
+        self.network.longest_wait(at_least)
+    }
+
     /// Returns the interface for administrators, for example to create a cluster and change its members.
     pub fn cluster(&self) -> Cluster {
         Cluster::new(Arc::clone(&self.network))

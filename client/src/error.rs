@@ -5,7 +5,7 @@ use std::{collections::HashSet, time::Duration};
 use parking_lot::Mutex;
 use silhouette_lists::ListError;
 
-use crate::{Reason, Refusal, RequestId, request_id::RequestSuffix};
+use crate::{Address, Reason, Refusal, RequestId, request_id::RequestSuffix};
 
 /// Why a call failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -15,24 +15,26 @@ pub enum Error {
     #[error("{0}")]
     Refused(Refusal),
     /// No node could be reached within the timeout.
-    #[error("cannot reach any of {addresses}: {cause}{}", RequestSuffix(*.request))]
+    #[error("cannot reach {}{cause}{}", any_of(.addresses), RequestSuffix(*.request))]
     #[non_exhaustive]
     Unreachable {
         /// Every address that was tried, separated by commas.
         addresses: String,
-        /// The last connection's error.
+        /// The last address that was tried, and its error.
         cause: String,
         /// The call that failed, as servers log it.
         request: Option<RequestId>,
     },
     /// The call did not finish within the timeout.
-    #[error("{what} did not finish within {}{}", for_people(*.after), RequestSuffix(*.request))]
+    #[error("{what} did not finish within {}{}{}", for_people(*.after), after_colon(.cause.as_deref()), RequestSuffix(*.request))]
     #[non_exhaustive]
     TimedOut {
         /// The call, as in "listing the rounds".
         what: &'static str,
         /// The timeout.
         after: Duration,
+        /// The server that was asked last and what it did, if the call was waiting for one.
+        cause: Option<String>,
         /// The call that failed, as servers log it.
         request: Option<RequestId>,
     },
@@ -48,10 +50,12 @@ pub enum Error {
         request: Option<RequestId>,
     },
     /// The response is not from a Silhouette server, but for example from a proxy.
-    #[error("unexpected response (is this a Silhouette server?): {code}: {message}{}", RequestSuffix(*.request))]
+    #[error("unexpected response from {server}{}: {message}{}", grpc_code(.code), RequestSuffix(*.request))]
     #[non_exhaustive]
     Foreign {
-        /// The gRPC code.
+        /// Its address or URL, and any proxy on the way.
+        server: String,
+        /// The gRPC code, which is `Unknown` if the response was not gRPC.
         code: String,
         /// Its message.
         message: String,
@@ -106,6 +110,19 @@ pub enum Error {
     /// The operating system provided no random bytes.
     #[error("the operating system provided no random bytes")]
     Randomness,
+}
+
+/// A single address is not repeated, since the cause begins with it.
+fn any_of(addresses: &str) -> String {
+    if addresses.contains(", ") { format!("any of {addresses}: ") } else { String::new() }
+}
+
+fn after_colon(text: Option<&str>) -> String {
+    text.map(|text| format!(": {text}")).unwrap_or_default()
+}
+
+fn grpc_code(code: &str) -> String {
+    if code == "Unknown" { String::new() } else { format!(" (is this a Silhouette server?): {code}") }
 }
 
 /// Formats a measured duration: to the millisecond below a second, to a tenth of a second below a minute, and else to the
@@ -211,8 +228,19 @@ impl Error {
         }
     }
 
+    /// If the error is about invalid data, names the servers that have sent it.
+    pub(crate) fn sent_by<'a>(mut self, servers: impl IntoIterator<Item = &'a Address>) -> Self {
+        let servers: Vec<_> = servers.into_iter().map(Address::as_str).collect();
+        if let Self::Inconsistent { problem, .. } = &mut self
+            && !servers.is_empty()
+        {
+            *problem = format!("{problem} (sent by {})", servers.join(" or "));
+        }
+        self
+    }
+
     pub(crate) fn timed_out(what: &'static str, after: Duration) -> Self {
-        Self::TimedOut { what, after, request: None }
+        Self::TimedOut { what, after, cause: None, request: None }
     }
 
     /// Adds the id of the call to the error, unless it already has one.
@@ -276,7 +304,7 @@ mod tests {
             (Error::Unreachable { addresses: text(), cause: text(), request }, "UNREACHABLE"),
             (Error::timed_out("a call", Duration::ZERO), "TIMED_OUT"),
             (Error::OutcomeUnknown { what: "a call", cause: text(), request }, "OUTCOME_UNKNOWN"),
-            (Error::Foreign { code: text(), message: text(), request }, "FOREIGN"),
+            (Error::Foreign { server: text(), code: text(), message: text(), request }, "FOREIGN"),
             (Error::inconsistent("an answer", ""), "INCONSISTENT"),
             (Error::RoundFailed { round: text(), why: text(), request }, "ROUND_FAILED"),
             (Error::RoundGone { round: text(), request }, "ROUND_GONE"),

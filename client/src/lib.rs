@@ -73,6 +73,8 @@ pub use cluster::{
 };
 pub use error::Error;
 pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid};
+#[doc(hidden)]
+pub use network::retry_after;
 pub use network::{Address, Progress};
 pub use publish::{Publish, Published};
 pub use refusal::Refusal;

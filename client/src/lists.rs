@@ -4,6 +4,7 @@
 pub use silhouette_lists::{
     AddError, Allowlist, CheaperLimit, Columns, FileError, FileSummary, Hit, InvalidKey, KeyColumn, KeyError, KeyKind,
     List, ListBuilder, ListCost, ListFile, ListSummary, PublicKey, ReadProgress, SigningKey, SourceSize, SpillError,
-    Tally, UnknownKeyKind, Verdict, is_html, read_file, read_file_with_progress, read_key_column, suggest_flags,
-    wrong_column_warning,
+    Tally, UnknownKeyKind, Verdict, read_file, read_key_column,
 };
+#[doc(hidden)]
+pub use silhouette_lists::{is_html, read_file_with_progress, suggest_flags, wrong_column_warning};

@@ -1,18 +1,21 @@
 //! Sends calls to a node that can serve them, with connections, retries, redirection and discovery of members.
 
+mod address;
+mod connection;
 mod directory;
 mod endpoint_selector;
 mod failure;
+mod hedging;
 mod link;
+mod metered;
 mod pace;
+mod pending;
 mod retrying_call;
 mod waiting;
+mod web;
 
 use std::{
-    fmt,
     future::Future,
-    net::IpAddr,
-    str::FromStr,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -20,12 +23,14 @@ use std::{
     time::Duration,
 };
 
+pub use address::Address;
+pub(crate) use connection::Connection;
 use directory::Directory;
 pub(crate) use endpoint_selector::Backoff;
 pub(crate) use failure::Failure;
-use http::uri::Authority;
 pub(crate) use link::Link;
 use pace::Pace;
+use pending::PendingCalls;
 pub(crate) use retrying_call::RetryingCall;
 use silhouette_proto::{
     Feature,
@@ -36,12 +41,14 @@ use silhouette_proto::{
 };
 use tokio::time::{Instant, timeout};
 use tonic::{Response, Status};
+pub(crate) use web::Web;
+pub use web::retry_after;
 
 use crate::{
     Error, Reason,
     error::Warnings,
     request,
-    request::{Connection, TokenFile, with_request_id},
+    request::{TokenFile, with_request_id},
     settings::Settings,
 };
 
@@ -129,6 +136,7 @@ pub(crate) struct Network {
     /// Whether the cluster may have a node before Silhouette 0.4, going by its version or by a refusal.
     has_older_node: AtomicBool,
     pub(crate) pace: Pace,
+    pending: PendingCalls,
     pub(crate) warnings: Warnings,
 }
 
@@ -140,6 +148,7 @@ impl Network {
             settings,
             has_older_node: AtomicBool::new(false),
             pace: Pace::default(),
+            pending: PendingCalls::default(),
             warnings: Warnings::default(),
         }
     }
@@ -170,6 +179,12 @@ impl Network {
     pub(crate) fn begin_lookup(&self, deadline: Option<Duration>) -> Route {
         let deadline = deadline.and_then(|deadline| Instant::now().checked_add(deadline));
         Route { turn: self.directory.next_lookup(), deadline, is_for_list: false }
+    }
+
+    /// The server that a call has been waiting for longest, and what it last did, if that wait has lasted this long.
+    pub(crate) fn longest_wait(&self, at_least: Duration) -> Option<String> {
+        let (address, state) = self.pending.oldest(at_least)?;
+        Some(format!("{}: {state}", self.settings.describe(&address)))
     }
 
     /// All nodes in the order in which this call asks them.
@@ -203,8 +218,10 @@ impl Network {
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         with_request_id(async {
-            let (begun, time_limit) = (Instant::now(), self.single_attempt_timeout());
+            let (begun, time_limit) = (Instant::now(), self.single_attempt_timeout(call));
             let mut errors = failure::AttemptErrors::default();
+            let mut pending = self.pending.entry();
+            pending.wait_for(address);
             let mut is_reused = self.directory.link(address).is_open();
             loop {
                 let failure = match self.attempt(address, call, &ask).await {
@@ -214,7 +231,7 @@ impl Network {
                 let waited = begun.elapsed().min(time_limit);
                 if is_reused && matches!(failure, Failure::Broken(_)) && waited < time_limit {
                     self.directory.replace_link(Link::new(address.clone()));
-                    errors.add(failure);
+                    errors.add(self.settings.describe(address), failure);
                     is_reused = false;
                     continue;
                 }
@@ -222,7 +239,7 @@ impl Network {
                 if let Failure::Refused(refusal) = failure {
                     return Err(Error::Refused(refusal));
                 }
-                errors.add(failure);
+                errors.add(self.settings.describe(address), failure);
                 return Err(errors.conclude(call.what, call.changes, waited, address.to_string()));
             }
         })
@@ -234,15 +251,19 @@ impl Network {
         self: &Arc<Self>,
         address: &Address,
         call: Call,
-        ask: impl FnOnce(Connection) -> A + Send,
+        ask: impl Fn(Connection) -> A + Send,
     ) -> Result<T, Failure>
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        let (link, time_limit) = (self.directory.link(address), self.single_attempt_timeout());
+        let (link, time_limit) = (self.directory.link(address), self.single_attempt_timeout(call));
         let attempt = async {
-            match timeout(time_limit, ask(link.connect(&self.settings).await?)).await {
-                Ok(Ok(response)) => Ok(response.into_inner()),
+            let connection = link.connect(&self.settings).await?;
+            match timeout(time_limit, self.hedged(&link, connection, call, ask)).await {
+                Ok(Ok(reply)) => {
+                    self.pace.note_time(call.bytes, reply.sent.elapsed());
+                    Ok(reply.response.into_inner())
+                }
                 Ok(Err(status)) => Err(Failure::from_status(&status)),
                 Err(_) => Err(Failure::silent(time_limit)),
             }
@@ -250,8 +271,9 @@ impl Network {
         self.unless_silent(&link, call, attempt).await
     }
 
-    fn single_attempt_timeout(&self) -> Duration {
-        self.settings.attempt_timeout.min(self.settings.timeout)
+    fn single_attempt_timeout(&self, call: Call) -> Duration {
+        let extra = call.computing_time + self.pace.transfer_time(call.bytes);
+        self.settings.attempt_timeout.min(self.settings.timeout).saturating_add(extra)
     }
 
     /// Returns a connection to a node, and connects if there is none yet.
@@ -269,9 +291,11 @@ impl Network {
         let now = Instant::now();
         match failure {
             Failure::NotSent(_) | Failure::NotSecured(_) | Failure::Broken(_) => self.directory.failed(address, now),
-            // Recorded once for all calls that were waiting.
-            Failure::Silent => {}
-            Failure::Foreign { .. } => self.directory.refused(address, now),
+            // Silence is recorded once for all calls that were waiting.
+            Failure::Silent | Failure::NotAtUrl => {}
+            // Another address of the name may lead to a server.
+            Failure::Foreign { .. } if address.is_url() => self.directory.failed(address, now),
+            Failure::Foreign { .. } | Failure::Throttled { .. } => self.directory.refused(address, now),
             Failure::Refused(refusal) => {
                 let leader = refusal.metadata("leader").and_then(|leader| leader.parse().ok());
                 if let Some(leader) = leader.filter(|leader| self.may_use(leader)) {
@@ -323,7 +347,7 @@ impl Network {
                     self.directory.note_members_withheld();
                 }
                 Err(failure) => {
-                    tracing::debug!(%address, cause = failure.cause(), "cannot get the cluster's members from this node");
+                    tracing::debug!(%address, cause = %failure, "cannot get the cluster's members from this node");
                     self.record_failure(&address, &failure);
                 }
             }
@@ -366,49 +390,6 @@ pub(crate) fn cluster(connection: Connection) -> ClusterClient<Connection> {
     ClusterClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES)
 }
 
-/// A node's client address, `host:port`.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Address(Arc<str>);
-
-impl Address {
-    /// The address as text.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-
-    /// Whether it is on this machine.
-    pub(crate) fn is_loopback(&self) -> bool {
-        let host = self.0.rsplit_once(':').map_or("", |(host, _)| host).trim_matches(['[', ']']);
-        host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
-    }
-}
-
-impl FromStr for Address {
-    type Err = Error;
-
-    fn from_str(text: &str) -> Result<Self, Error> {
-        let complete = |authority: &Authority| {
-            !authority.host().is_empty() && authority.port_u16().is_some() && !text.contains('@')
-        };
-        match text.parse() {
-            Ok(authority) if complete(&authority) => Ok(Self(text.into())),
-            _ => Err(Error::InvalidArgument(format!("endpoint \"{}\" is not host:port", text.escape_debug()))),
-        }
-    }
-}
-
-impl fmt::Display for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
-
-impl fmt::Debug for Address {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Address({self})")
-    }
-}
-
 /// The progress of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -417,20 +398,4 @@ pub struct Progress {
     pub done: u64,
     /// Total amount.
     pub total: u64,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_is_a_host_and_a_port() {
-        for good in ["127.0.0.1:7601", "[::1]:7601", "node-0.silhouette:7601"] {
-            assert_eq!(good.parse::<Address>().expect("parses").as_str(), good);
-        }
-        for bad in ["", "host", ":7601", "host:", "host:99999", "http://host:1", "user@host:1", "a b:1", "host:1/path"]
-        {
-            assert!(bad.parse::<Address>().is_err(), "{bad}");
-        }
-    }
 }

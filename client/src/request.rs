@@ -13,23 +13,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
 use parking_lot::Mutex;
 use silhouette_proto::CLIENT_VERSION_HEADER;
-use tonic::{
-    Request, Status,
-    metadata::{AsciiMetadataValue, MetadataValue},
-    service::{Interceptor, interceptor::InterceptedService},
-    transport::Channel,
-};
 use tracing::Instrument as _;
 
 use crate::{Error, RequestId};
 
 /// Metadata that contains a request's id.
 const REQUEST_ID: &str = "silhouette-request-id";
-
-/// Metadata that contains the client's token.
-const AUTHORIZATION: &str = "authorization";
 
 tokio::task_local! {
     /// The id of the current call.
@@ -67,38 +59,20 @@ pub(crate) fn with_given_request_id<T>(
     })
 }
 
-/// A connection whose requests carry the id of their call.
-pub(crate) type Connection = InterceptedService<Channel, AddMetadata>;
-
-/// Adds to each request the id of its call, the client's version and token and, with the feature `opentelemetry`, the caller's span.
-#[derive(Debug, Clone)]
-pub(crate) struct AddMetadata {
-    token: Option<TokenFile>,
-}
-
-impl AddMetadata {
-    /// Wraps `channel` so that all requests carry an id, and the token if there is one.
-    pub(crate) fn wrap(channel: Channel, token: Option<TokenFile>) -> Connection {
-        InterceptedService::new(channel, Self { token })
+/// Adds to a request the id of its call, the client's version and token and, with the feature `opentelemetry`, the caller's span.
+pub(crate) fn add_metadata(headers: &mut HeaderMap, token: Option<&TokenFile>) {
+    let id = RequestId::current().unwrap_or_else(RequestId::random);
+    if let Ok(mut id) = HeaderValue::try_from(id.to_string()) {
+        // Keeps it out of the table of header compression, where it would only push out headers that do repeat.
+        id.set_sensitive(true);
+        headers.insert(REQUEST_ID, id);
     }
-}
-
-impl Interceptor for AddMetadata {
-    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        let id = RequestId::current().unwrap_or_else(RequestId::random);
-        if let Ok(mut id) = MetadataValue::try_from(id.to_string()) {
-            // Keeps it out of the table of header compression, where it would only push out headers that do repeat.
-            id.set_sensitive(true);
-            request.metadata_mut().insert(REQUEST_ID, id);
-        }
-        request.metadata_mut().insert(CLIENT_VERSION_HEADER, MetadataValue::from_static(env!("CARGO_PKG_VERSION")));
-        if let Some(token) = &self.token {
-            request.metadata_mut().insert(AUTHORIZATION, token.header());
-        }
-        #[cfg(feature = "opentelemetry")]
-        trace::inject_span(request.metadata_mut());
-        Ok(request)
+    headers.insert(CLIENT_VERSION_HEADER, HeaderValue::from_static(env!("CARGO_PKG_VERSION")));
+    if let Some(token) = token {
+        headers.insert(AUTHORIZATION, token.header());
     }
+    #[cfg(feature = "opentelemetry")]
+    trace::inject_span(headers);
 }
 
 #[cfg(feature = "opentelemetry")]
@@ -107,14 +81,13 @@ mod trace {
 
     use http::{HeaderMap, HeaderName, HeaderValue};
     use opentelemetry::{global, propagation::Injector};
-    use tonic::metadata::MetadataMap;
     use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
     /// Makes the current span the parent of what the server does.
-    pub(super) fn inject_span(metadata: &mut MetadataMap) {
+    pub(super) fn inject_span(headers: &mut HeaderMap) {
         let context = tracing::Span::current().context();
         global::get_text_map_propagator(|propagator| {
-            propagator.inject_context(&context, &mut Headers(metadata.as_mut()));
+            propagator.inject_context(&context, &mut Headers(headers));
         });
     }
 
@@ -136,7 +109,7 @@ const TOKEN_AGE: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone)]
 pub(crate) struct TokenFile {
     path: Arc<Path>,
-    header: Arc<Mutex<(Option<Instant>, AsciiMetadataValue)>>,
+    header: Arc<Mutex<(Option<Instant>, HeaderValue)>>,
 }
 
 impl TokenFile {
@@ -151,7 +124,7 @@ impl TokenFile {
     }
 
     /// The value of the header `authorization`. If the file cannot be read any more, the last token is used.
-    fn header(&self) -> AsciiMetadataValue {
+    fn header(&self) -> HeaderValue {
         let mut header = self.header.lock();
         if header.0.is_none_or(|read| read.elapsed() >= TOKEN_AGE) {
             match read_token(&self.path) {
@@ -164,7 +137,7 @@ impl TokenFile {
     }
 }
 
-fn read_token(path: &Path) -> Result<AsciiMetadataValue, Error> {
+fn read_token(path: &Path) -> Result<HeaderValue, Error> {
     let invalid = |problem: &str| Error::InvalidArgument(format!("token file {}: {problem}", path.display()));
     let bytes = fs::read(path).map_err(|error| invalid(&error.to_string()))?;
     let text = silhouette_text::decode(&bytes).map_err(|error| invalid(&error.to_string()))?;
@@ -177,7 +150,7 @@ fn read_token(path: &Path) -> Result<AsciiMetadataValue, Error> {
     if token.split('.').count() != 3 {
         return Err(invalid("it contains no complete token, which has three parts with dots between them"));
     }
-    let header = AsciiMetadataValue::try_from(format!("Bearer {token}"));
+    let header = HeaderValue::try_from(format!("Bearer {token}"));
     let mut header = header.map_err(|_| invalid("it does not contain a token on one line"))?;
     header.set_sensitive(true);
     Ok(header)
@@ -201,9 +174,9 @@ mod tests {
     use crate::Reason;
 
     fn sent() -> String {
-        let request = AddMetadata { token: None }.call(Request::new(())).expect("adding metadata cannot fail");
-        let id = request.metadata().get(REQUEST_ID).expect("an id");
-        id.to_str().expect("digits").to_owned()
+        let mut headers = HeaderMap::new();
+        add_metadata(&mut headers, None);
+        headers[REQUEST_ID].to_str().expect("digits").to_owned()
     }
 
     #[tokio::test]

@@ -3,6 +3,7 @@
 mod check;
 mod copies;
 mod hashed;
+mod probe;
 mod pruning;
 mod publish;
 mod publish_hashed;
@@ -37,18 +38,21 @@ const SHORTEST_REFRESH: Duration = Duration::from_millis(100);
 /// Each list is a round of its own, or several if it is large. Readers get the newest that is Ready, and never a mixture of two. One
 /// [earlier list](Pruning) is kept, so that a bad list can be [taken back](Self::rollback).
 ///
-/// A [hashed list](Self::publish_hashed) finds keys however people spell them, and can be signed. This example shows the
-/// other kind, whose keys match byte for byte. Readers use the same calls for both.
+/// A [hashed list](Self::publish_hashed) finds keys however people spell them, and can be signed. In the
+/// [other kind](Self::publish), keys match byte for byte. Readers use the same calls for both.
 ///
 /// ```no_run
-/// # async fn run(client: silhouette_client::Client) -> Result<(), silhouette_client::Error> {
-/// let blocklist = client.series("blocklist");
-/// blocklist.publish([("phishing.example", ""), ("malware.example", "")]).await?;
-/// assert!(blocklist.get("phishing.example").await?.is_some());
+/// use silhouette_client::lists::{KeyKind, ListBuilder, SigningKey, Verdict};
 ///
-/// blocklist.publish([("malware.example", "")]).await?;
-/// let found = blocklist.get_many(["phishing.example", "malware.example"]).await?;
-/// println!("{} lists {} of them", found.edition.round_id, found.answers.values().iter().flatten().count());
+/// # async fn run(client: silhouette_client::Client) -> Result<(), Box<dyn std::error::Error>> {
+/// let key = SigningKey::generate()?;
+/// let mut domains = ListBuilder::new(KeyKind::Domain)?;
+/// domains.add(b"phishing.example", b"")?;
+/// client.series("blocklist").publish_hashed(domains.finish()?).sign_with(key.clone()).await?;
+///
+/// let blocklist = client.series("blocklist").verified_by([key.public_key()])?;
+/// let checked = blocklist.check(["https://phishing.example/login", "news.example"]).await?;
+/// assert!(matches!(checked.verdicts[..], [Verdict::Listed(_), Verdict::Unlisted]));
 /// # Ok(())
 /// # }
 /// ```

@@ -1,10 +1,10 @@
 //! Defines a client's settings and their defaults.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use silhouette_tls::Connector;
+use silhouette_tls::{Connector, Dialer};
 
-use crate::request::TokenFile;
+use crate::{Address, network::Web, request::TokenFile};
 
 /// How many nodes must give the same description of a round, and the same answer to a query, before a client trusts it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -54,6 +54,10 @@ pub(crate) struct Settings {
     pub(crate) agreement: Option<Agreement>,
     /// The files that secure connections; without them, connections are in plaintext.
     pub(crate) tls: Option<Connector>,
+    /// Opens the TCP connections that `tls` does not.
+    pub(crate) dialer: Dialer,
+    /// Present if an endpoint is a URL.
+    pub(crate) web: Option<Arc<Web>>,
     /// The token that requests carry.
     pub(crate) token: Option<TokenFile>,
     /// The bound on cached hints and encodings, in bytes, if the user has set one.
@@ -61,6 +65,20 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Whether requests to this server are encrypted, or stay on this machine.
+    pub(crate) fn keeps_secrets(&self, address: &Address) -> bool {
+        let is_encrypted = if address.is_url() { address.is_https() } else { self.tls.is_some() };
+        is_encrypted || address.is_loopback()
+    }
+
+    /// A server's name for errors, with the proxy that is on the way to it.
+    pub(crate) fn describe(&self, address: &Address) -> String {
+        match self.web.as_ref().and_then(|web| web.proxy_name(address)) {
+            Some(proxy) => format!("{address} (through the proxy {proxy})"),
+            None => address.to_string(),
+        }
+    }
+
     /// How long a lookup's call waits for a busy server before a second attempt, apart from the time for its bytes and its
     /// computation.
     pub(crate) fn second_attempt_after(&self) -> Duration {
@@ -92,6 +110,8 @@ impl Default for Settings {
             queries_in_flight: 4,
             agreement: None,
             tls: None,
+            dialer: Dialer::default(),
+            web: None,
             token: None,
             cache_bytes: None,
         }

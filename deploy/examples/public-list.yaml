@@ -44,7 +44,7 @@ spec:
       # As much as the node, so that a list that fits there fits here.
       memory: 1Gi
 ---
-# The way in for browsers. Add ingressClassName if Kubernetes has no default class.
+# The way in for all readers, at https://lists.example/. Add ingressClassName if Kubernetes has no default class.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

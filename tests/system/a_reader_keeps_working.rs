@@ -5,6 +5,7 @@ mod connections;
 mod copies;
 mod privacy;
 mod silent_servers;
+mod spoilt_answers;
 mod transfers;
 
 use std::time::Duration;

@@ -59,6 +59,7 @@ mod telemetry_shows_no_secret;
 mod the_agent_checks_keys;
 mod the_agent_matches_its_description;
 mod the_agent_reports_its_state;
+mod the_command_line_checks_keys;
 mod the_command_line_converts_values;
 mod the_command_line_has_dry_runs;
 mod the_command_line_is_scriptable;

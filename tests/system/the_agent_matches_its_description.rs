@@ -165,7 +165,7 @@ async fn responses_and_the_description_have_the_same_routes_statuses_and_fields(
     for request in [VALID, get("/readyz"), get("/livez"), get("/metrics")] {
         exchange(description, &agent, request, 200).await?;
     }
-    let not_text = Request { series: "bytes", body: r#"{"keys": [{"base64": "/w=="}]}"#, ..VALID };
+    let not_text = Request { series: "bytes", body: r#"{"keys": [{"base64": "/w=="}], "exactly": 2}"#, ..VALID };
     let listed = json!([{ "verdict": "listed", "matched": { "base64": "/w==" }, "value": { "base64": "gA==" } }]);
     assert_eq!(exchange(description, &agent, not_text, 200).await?["results"], listed);
     refuse_bad_requests(description, &agent).await?;

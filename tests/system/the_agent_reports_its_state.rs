@@ -11,16 +11,6 @@ use crate::the_agent_checks_keys::{PATIENT, Provider, QUIET, domains};
 
 const OFTEN: [&str; 2] = ["--refresh", "100ms"];
 
-/// Waits until the log has a line with all of these parts.
-async fn logs(agent: &Agent, parts: &[&str]) -> Result<()> {
-    eventually(&format!("the agent logs {parts:?}"), async || {
-        let log = agent.log()?;
-        ensure!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{log}");
-        Ok(())
-    })
-    .await
-}
-
 /// Waits until a metric has this value for the series `blocklist`.
 async fn shows(agent: &Agent, name: &str, expected: u64) -> Result<()> {
     eventually(&format!("{name} is {expected}"), async || {
@@ -55,7 +45,7 @@ async fn it_starts_without_a_server_and_follows_lists_and_outages_without_checks
     let key = provider.key.public_key().to_string();
     let arguments = [&["blocklist", "--public-key", &key, "--timeout", "3s"][..], &OFTEN].concat();
     let agent = Agent::start(&provider.cluster.endpoints(), &arguments).await?;
-    logs(&agent, &["not ready", "UNREACHABLE", "--endpoints"]).await?;
+    agent.logs(&["not ready", "UNREACHABLE", "--endpoints"]).await?;
     assert_eq!((agent.get("/livez").await?.status, agent.get("/readyz").await?.status), (200, 503));
 
     provider.cluster.start_all().await?;
@@ -63,7 +53,7 @@ async fn it_starts_without_a_server_and_follows_lists_and_outages_without_checks
     provider.cluster.all_ready().await?;
     provider.publish("blocklist", domains(2)?).await?;
     shows(&agent, "list_number", 2).await?;
-    logs(&agent, &[r#""ready""#, "blocklist/2"]).await?;
+    agent.logs(&[r#""ready""#, "blocklist/2"]).await?;
 
     provider.cluster.node_mut(0).process()?.pause()?;
     shows(&agent, "list_ready", 0).await?;
@@ -84,14 +74,28 @@ async fn a_wrong_key_and_a_mistyped_series_are_logged_once_with_advice() -> Resu
         let agent = Agent::start(&[relay.endpoint().to_owned()], &arguments).await?;
         fails_with(&agent, "blocklist", "LIST_NOT_SIGNED").await?;
         fails_with(&agent, "blocklost", "ROUND_NOT_FOUND").await?;
-        logs(&agent, &["not ready", "blocklist", "check --public-key"]).await?;
-        logs(&agent, &["not ready", "blocklost", "check the name of the series"]).await?;
+        agent.logs(&["not ready", "blocklist", "check --public-key"]).await?;
+        agent.logs(&["not ready", "blocklost", "check the name of the series"]).await?;
 
         let before = calls.counts()["GetShape"];
         let has_retried = async || (calls.counts()["GetShape"] > before + 10).then_some(()).context("it has not");
         eventually("the agent has asked again and again", has_retried).await?;
         assert_eq!(agent.log()?.matches("not ready").count(), 2, "{}", agent.log()?);
     }
+    provider.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_key_of_one_series_is_not_accepted_for_another() -> Result<()> {
+    let provider = Provider::start().await?;
+    provider.publish("ads", domains(1)?).await?;
+    let ads = format!("--public-key=ads={}", provider.key.public_key());
+    let blocklist = format!("--public-key=blocklist={}", SigningKey::generate()?.public_key());
+    let arguments = [&["ads", "blocklist", &ads, &blocklist][..], &PATIENT].concat();
+    let agent = Agent::start(&provider.cluster.endpoints(), &arguments).await?;
+    fails_with(&agent, "blocklist", "LIST_NOT_SIGNED").await?;
+    ensure!(agent.check("ads", &["phishing.example"]).await??.verdicts[0].is_listed());
     provider.cluster.passed();
     Ok(())
 }
@@ -111,7 +115,7 @@ async fn a_copy_of_a_list_with_closed_downloads_is_refused_with_advice() -> Resu
     let key = provider.key.public_key().to_string();
     let arguments = [&["--copy", "blocklist", "--public-key", &key][..], &stranger, &PATIENT].concat();
     let copying = Agent::start(&provider.cluster.endpoints(), &arguments).await?;
-    logs(&copying, &["not ready", "--copy", "--public-downloads"]).await?;
+    copying.logs(&["not ready", "--copy", "--public-downloads"]).await?;
     ensure!(copying.check("blocklist", &["other.example"]).await?.is_err_and(|failed| failed.status == 503));
     provider.cluster.passed();
     Ok(())
@@ -148,6 +152,8 @@ async fn probes_send_nothing_and_their_own_address_checks_no_keys() -> Result<()
         // A kubelet names the pod's address.
         let request = format!("GET {path} HTTP/1.1\r\nHost: pod.example:7607\r\n\r\n");
         ensure!(probe::exchange(probes, &request).await?.is_ok() && agent.get(path).await?.is_ok(), "{path}");
+        let head = probe::exchange(probes, &request.replace("GET", "HEAD")).await?;
+        ensure!(head.is_ok() && head.body.is_empty(), "HEAD {path}: {}", head.status);
     }
     let body = json!({ "keys": ["phishing.example"] }).to_string();
     let head = "POST /v1/lists/blocklist/check HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json";

@@ -13,9 +13,10 @@ mod list;
 mod metrics;
 mod routes;
 
-use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use clap::Args;
+use silhouette_client::lists::PublicKey;
 use silhouette_telemetry::{LogFormat, LogWriter, Logs};
 use tokio::{
     signal::unix::{SignalKind, signal},
@@ -41,8 +42,9 @@ use crate::{
     before_help = "\
 Examples:
   silhouettectl agent breached --public-key \"$KEY\"
-  silhouettectl agent breached --copy blocklist --public-key \"$KEY\"
-  curl http://127.0.0.1:7606/v1/lists/blocklist/check \\
+  silhouettectl agent breached --copy ads --endpoints https://lists.example/ \\
+    --public-key \"breached=$KEY\" --public-key \"ads=$OTHER_KEY\"
+  curl --noproxy '*' http://127.0.0.1:7606/v1/lists/blocklist/check \\
     -H 'Content-Type: application/json' -d '{\"keys\": [\"phishing.example\"]}'",
     after_help = "\
 Each key is listed, unlisted or invalid. A failure has status 503 and no
@@ -56,8 +58,9 @@ pub(crate) struct Agent {
     /// Keep a downloaded copy of this series, so that checks send nothing and outlast an outage; repeat the flag for several
     #[arg(long = "copy", value_name = "SERIES", value_parser = parse_series)]
     copied: Vec<String>,
-    /// Accept only lists that are signed with this key and have not expired; repeat the flag to accept several keys
-    #[arg(long = "public-key", value_name = "KEY", required = true, allow_hyphen_values = true)]
+    /// Accept only lists that are signed with this key and have not expired; repeat the flag to accept several keys. With SERIES=,
+    /// the key counts only for that series; without, it counts for all
+    #[arg(long = "public-key", value_name = "[SERIES=]KEY", required = true, allow_hyphen_values = true)]
     public_keys: Vec<String>,
     /// Loopback address to listen on; port 0 takes a free port, which is logged
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:7606", value_parser = parse_loopback)]
@@ -68,7 +71,7 @@ pub(crate) struct Agent {
     /// Answer with status 503 if a check takes longer than this
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
     deadline: Duration,
-    /// How often to ask for the current lists, which renews copies, readiness and metrics
+    /// How often to ask for the current lists and to probe their servers, which renews copies, readiness and metrics
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
     refresh: Duration,
 }
@@ -104,13 +107,40 @@ impl Agent {
 
     /// One for each series that is named. All share one client.
     fn lists(&self, session: &Session) -> Result<Vec<Arc<ServedList>>, Failure> {
-        let public_keys: Vec<_> = self.public_keys.iter().map(|key| parse_public_key(key)).collect::<Result<_, _>>()?;
-        let client = session.client()?;
-        let serve = |name: &String| {
-            let source = if self.copied.contains(name) { Source::Copy(self.refresh) } else { Source::Queries };
+        let names = self.queried.iter().chain(&self.copied).map(String::as_str);
+        let (series, client) = (assign_keys(names, &self.public_keys)?, session.reader()?);
+        let serve = |(name, public_keys): (&str, Vec<PublicKey>)| {
+            let is_copied = self.copied.iter().any(|copied| copied == name);
+            let source = if is_copied { Source::Copy(self.refresh) } else { Source::Queries };
             Ok(Arc::new(ServedList::new(&client, name, &public_keys, source, self.deadline)?))
         };
-        self.queried.iter().chain(&self.copied).collect::<BTreeSet<_>>().into_iter().map(serve).collect()
+        series.into_iter().map(serve).collect()
+    }
+}
+
+/// Gives each series its own keys from the values of `--public-key`, and those that name no series.
+fn assign_keys<'a>(
+    names: impl IntoIterator<Item = &'a str>,
+    values: &[String],
+) -> Result<BTreeMap<&'a str, Vec<PublicKey>>, Failure> {
+    let mut series: BTreeMap<_, _> = names.into_iter().map(|name| (name, Vec::new())).collect();
+    for value in values {
+        // A key in PEM may contain `=` too.
+        let named = value.split_once('=').filter(|(name, _)| !name.contains(char::is_whitespace));
+        let key = parse_public_key(named.map_or(value, |(_, key)| key))?;
+        if let Some((name, _)) = named {
+            let unknown =
+                || Failure::Usage(format!("--public-key names series {name}, which this agent does not serve"));
+            series.get_mut(name).ok_or_else(unknown)?.push(key);
+        } else {
+            for keys in series.values_mut() {
+                keys.push(key);
+            }
+        }
+    }
+    match series.iter().find(|(_, keys)| keys.is_empty()) {
+        Some((name, _)) => Err(Failure::Usage(format!("series {name} has no public key; add --public-key {name}=KEY"))),
+        None => Ok(series),
     }
 }
 
@@ -148,7 +178,19 @@ fn parse_duration(text: &str) -> Result<Duration, String> {
 
 #[cfg(test)]
 mod tests {
+    use silhouette_client::lists::SigningKey;
+
     use super::*;
+
+    #[test]
+    fn a_key_counts_for_the_series_that_it_names_or_else_for_all() {
+        let [own, shared] = [(); 2].map(|()| SigningKey::generate().expect("a key").public_key());
+        let assign = |values: &[String]| assign_keys(["ads", "scams"], values).map_err(|failure| failure.to_string());
+        let expected = BTreeMap::from([("ads", vec![own, shared]), ("scams", vec![shared])]);
+        assert_eq!(assign(&[format!("ads={own}"), shared.to_string()]), Ok(expected));
+        assert!(assign(&[format!("ads={own}")]).is_err_and(|error| error.contains("--public-key scams=KEY")));
+        assert!(assign(&[format!("adds={own}"), shared.to_string()]).is_err_and(|error| error.contains("series adds")));
+    }
 
     #[test]
     fn series_that_are_joined_by_commas_are_refused() {

@@ -36,8 +36,9 @@ Examples:
     silhouettectl round publish levels-1 --worker w0 --from -
   silhouettectl round wait levels-1
   silhouettectl round get levels-1 vertex-17 -o json
-  silhouettectl series publish blocklist --keys domain --from hosts.txt
-  silhouettectl series get blocklist https://www.phishing.example/login
+  silhouettectl series publish blocklist --keys domain --from hosts.txt \\
+    --sign-with blocklist.key
+  silhouettectl series check blocklist phishing.example --public-key \"$KEY\"
 
 See docs/guides/command-line.md and the manual pages, such as
 silhouettectl-round-get(1), for details.",
@@ -188,6 +189,8 @@ mod tests {
             "silhouettectl series publish s --from x --keys text --valid-for 1d",
             "silhouettectl series publish s --from x --keys text --sign-with s.key --valid-for 0s",
             "silhouettectl series publish s --from x --keys text --sign-with=",
+            "silhouettectl series check s key",
+            "silhouettectl series check s --public-key 00",
             "silhouettectl agent s",
             "silhouettectl agent --public-key 00",
             "silhouettectl agent s --public-key 00 --listen 0.0.0.0:7606",

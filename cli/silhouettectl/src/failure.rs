@@ -164,7 +164,7 @@ impl Failure {
                 let message = with_flag_names(&error.to_string());
                 let reason = error.reason();
                 // The server's message may already say what to do.
-                let advice = error.known_reason().and_then(advice).filter(|_| !message.contains(';'));
+                let advice = advice(error).filter(|_| !message.contains(';'));
                 let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
                 Some(format!("{message}{advice} [{reason}]"))
             }
@@ -173,14 +173,16 @@ impl Failure {
     }
 }
 
-/// What to do about an error with this reason, if the error itself does not say.
-fn advice(reason: Reason) -> Option<&'static str> {
-    Some(match reason {
+/// What to do about an error, if the error itself does not say.
+fn advice(error: &Error) -> Option<&'static str> {
+    Some(match error.known_reason()? {
+        _ if matches!(error, Error::TimedOut { cause: Some(_), .. }) => {
+            "check that server, or raise --timeout if the link is slow"
+        }
         Reason::Unreachable => "is a server running there? see --endpoints",
         Reason::TimedOut => "repeat the command, or allow more time with --timeout",
-        Reason::NoLeader | Reason::NotLeader | Reason::StorageFailed | Reason::Inconsistent => {
-            "see silhouettectl cluster status"
-        }
+        Reason::NoLeader | Reason::NotLeader | Reason::StorageFailed => "see silhouettectl cluster status",
+        Reason::Inconsistent => "try another server, or see silhouettectl cluster status",
         Reason::Busy
         | Reason::Starting
         | Reason::Draining
@@ -235,6 +237,10 @@ pub(crate) enum Exit {
     OutcomeUnknown = 6,
     /// A retry cannot fix the failure, and `--job-report` was given.
     DoNotRetry = 7,
+    /// `series check` has found a listed key.
+    Listed = 8,
+    /// `series check` has found an invalid key, and no listed one.
+    InvalidKey = 9,
     /// The command timed out; timeout(1) uses the same code.
     TimedOut = 124,
     /// Interrupted by Ctrl-C; shells use the same code.
@@ -253,6 +259,8 @@ Exit codes:
     5  the cluster is unhealthy (cluster status)
     6  the outcome is unknown; repeat the same command
     7  an immediate retry would not help (series publish with --job-report)
+    8  a key is listed (series check)
+    9  a key is invalid, and none is listed (series check)
   124  timed out
   130  interrupted";
 
@@ -346,6 +354,8 @@ mod tests {
             Exit::Unhealthy,
             Exit::OutcomeUnknown,
             Exit::DoNotRetry,
+            Exit::Listed,
+            Exit::InvalidKey,
             Exit::TimedOut,
             Exit::Interrupted,
         ];

@@ -3,6 +3,7 @@
 //! Error messages give line and column, never the content. Line numbers are those of the original file, even if lines
 //! were skipped or corrected to read it.
 
+mod bad_lines;
 mod bare;
 mod csv;
 mod download;
@@ -25,6 +26,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+pub(crate) use bad_lines::read_around_bad_lines;
 use clap::{Args, ValueEnum};
 pub(crate) use download::{Body, Download, DownloadError};
 use problem::{LocatedProblem, Place, Problem, Warning};

@@ -23,6 +23,7 @@ mod terminal;
 mod text;
 mod token;
 mod value_type;
+mod verdicts;
 mod version;
 
 use std::process::ExitCode;
@@ -56,9 +57,11 @@ fn main() -> ExitCode {
 
 fn run(session: &Session, command: Command) -> Result<Exit, Failure> {
     let runtime = Runtime::new()?;
+    let is_agent = matches!(command, Command::Agent(_));
     let outcome = runtime.block_on(async {
         tokio::select! {
             outcome = dispatch(session, command) => outcome,
+            never = session.report_long_wait(), if !is_agent => never,
             _ = ctrl_c() => Err(Failure::Interrupted),
         }
     });

@@ -1,5 +1,6 @@
 //! `silhouettectl series`: commands for lists that are replaced under one name.
 
+mod check;
 mod get;
 mod list;
 mod publish;
@@ -24,7 +25,7 @@ Examples:
   silhouettectl series keygen blocklist.key >blocklist.pub
   silhouettectl series publish blocklist --keys domain --from hosts.txt \\
     --sign-with blocklist.key
-  silhouettectl series get blocklist https://www.phishing.example/login \\
+  silhouettectl series check blocklist https://www.phishing.example/login \\
     --public-key \"$(cat blocklist.pub)\"
   silhouettectl series rollback blocklist",
     after_help = "\
@@ -35,7 +36,9 @@ last part. See docs/guides/private-lists.md."
 pub(crate) enum SeriesCommand {
     /// Replace the list of a series, or publish its first
     Publish(Box<publish::Publish>),
-    /// Look up keys in the newest list without revealing them
+    /// Say whether keys are in a signed list, without revealing them
+    Check(Box<check::Check>),
+    /// Look up the values of keys in any list, without revealing the keys
     Get(Box<get::Get>),
     /// List the series, or the rounds of one
     #[command(visible_alias = "ls")]
@@ -56,6 +59,7 @@ impl SeriesCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         match self {
             Self::Publish(command) => command.run(session).await,
+            Self::Check(command) => command.run(session).await,
             Self::Get(command) => command.run(session).await,
             Self::List(command) => command.run(session).await,
             Self::Rollback(command) => command.run(session).await,

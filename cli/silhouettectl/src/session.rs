@@ -1,11 +1,13 @@
 //! The context that every command gets: the global flags, the client and the output.
 
-use std::path::Path;
+use std::{future::pending, path::Path, time::Duration};
 
 use clap::{ArgMatches, Args, Command, FromArgMatches, builder::FalseyValueParser};
+use parking_lot::Mutex;
 use serde::Serialize;
-use silhouette_client::Client;
-use silhouette_connection::Connection;
+use silhouette_client::{Address, Client, Error};
+use silhouette_connection::{Connection, with_flag_names};
+use tokio::time::sleep;
 
 use crate::{
     failure::{Exit, Failure},
@@ -15,6 +17,9 @@ use crate::{
 };
 
 const GLOBAL: &str = "Global options";
+
+/// How long a call may go unanswered before the command says what it is waiting for.
+const LONG_WAIT: Duration = Duration::from_secs(2);
 
 /// Global flags. Each can also be set by an environment variable. The flag takes precedence, and an empty variable
 /// counts as not set.
@@ -137,23 +142,46 @@ pub(crate) struct Session {
     pub(crate) globals: Globals,
     /// Standard output and standard error.
     pub(crate) terminal: Terminal,
+    /// The client that was created last.
+    client: Mutex<Option<Client>>,
 }
 
 impl Session {
     /// Creates a session with these flags.
     pub(crate) fn new(globals: Globals) -> Self {
         let terminal = Terminal::detect(globals.color, globals.quiet, globals.no_input);
-        Self { globals, terminal }
+        Self { globals, terminal, client: Mutex::default() }
     }
 
-    /// Creates a client for the endpoints.
+    /// Creates a client whose endpoints may all be URLs.
+    pub(crate) fn reader(&self) -> Result<Client, Failure> {
+        Ok(self.remember(self.globals.connection.client()?))
+    }
+
+    /// Creates a client for a command that needs a node.
     pub(crate) fn client(&self) -> Result<Client, Failure> {
-        Ok(self.globals.connection.client()?)
+        require_node(self.reader()?)
     }
 
     /// Creates a client with the certificate in a directory, unless another one was given.
     pub(crate) fn client_of(&self, directory: &Path) -> Result<Client, Failure> {
-        Ok(self.globals.connection.client_with_default_certificate(directory)?)
+        require_node(self.remember(self.globals.connection.client_with_default_certificate(directory)?))
+    }
+
+    fn remember(&self, client: Client) -> Client {
+        self.client.lock().insert(client).clone()
+    }
+
+    /// Says once which server the command is waiting for, if a call takes long. Never returns.
+    pub(crate) async fn report_long_wait<T>(&self) -> T {
+        loop {
+            sleep(LONG_WAIT / 10).await;
+            let wait = self.client.lock().as_ref().and_then(|client| client.waiting_for(LONG_WAIT));
+            if let Some(wait) = wait {
+                self.terminal.report_beside_bar(format_args!("still waiting for {}", with_flag_names(&wait)));
+                return pending().await;
+            }
+        }
     }
 
     /// Whether a certificate or a token was given, by a flag or a variable.
@@ -220,4 +248,14 @@ impl Session {
     pub(crate) async fn confirm(&self, action: &str, consequence: &str) -> Result<(), Failure> {
         if self.globals.yes { Ok(()) } else { self.terminal.confirm(action, consequence).await }
     }
+}
+
+/// Fails before the command has read any input, if it could not work at these endpoints.
+fn require_node(client: Client) -> Result<Client, Failure> {
+    if client.cluster().endpoints().iter().all(Address::is_url) {
+        let problem = "a URL serves only series check, series get, round get and agent; this command needs a node's \
+                       client address in --endpoints, as HOST:PORT";
+        return Err(Error::InvalidArgument(problem.to_owned()).into());
+    }
+    Ok(client)
 }

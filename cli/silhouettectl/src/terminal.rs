@@ -88,6 +88,14 @@ impl Terminal {
         }
     }
 
+    /// Like [`Self::report_step`], while a progress bar may be showing. The bar redraws itself below the message.
+    pub(crate) fn report_beside_bar(self, step: impl fmt::Display) {
+        if self.shows_progress {
+            let _ = console::Term::stderr().clear_line();
+        }
+        self.report_step(step);
+    }
+
     /// Prints why the command failed, unless standard error is closed.
     pub(crate) fn report(self, sentence: &str) {
         self.print_labelled(ERROR, "error", sentence);

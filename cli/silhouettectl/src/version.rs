@@ -59,7 +59,7 @@ impl Version {
     /// Asks every endpoint once.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         session.refuse_names("versions have no names")?;
-        let cluster = session.client()?.cluster();
+        let cluster = session.reader()?.cluster();
         let endpoints = cluster.endpoints();
         let identities = join_all(endpoints.iter().map(|endpoint| cluster.identity(endpoint))).await;
         let reached = identities.iter().any(Result::is_ok);

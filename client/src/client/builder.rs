@@ -2,10 +2,15 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use silhouette_tls::{ClientFiles, Connector, Dialing, ServerName, TlsError};
+use silhouette_tls::{ClientFiles, Connector, Dialing, ServerName, TlsError, WebTls};
 
 use super::Client;
-use crate::{Address, Agreement, Error, network::Network, request::TokenFile, settings::Settings};
+use crate::{
+    Address, Agreement, Error,
+    network::{Network, Web},
+    request::TokenFile,
+    settings::Settings,
+};
 
 /// Builds a [`Client`]; every setting but the endpoints has a default.
 ///
@@ -46,14 +51,18 @@ enum Authorities {
 }
 
 impl ClientBuilder {
-    /// Adds a node by its client address, `host:port`.
+    /// Adds a node by its client address, `host:port`, or the URL at which browsers read, such as `https://lists.example/`.
+    ///
+    /// A URL serves only lookups and downloads, and a client with one discovers no members. It is reached through the proxy in
+    /// `HTTPS_PROXY`, `HTTP_PROXY` or `ALL_PROXY`, unless `NO_PROXY` has its host. Its certificate must come from
+    /// [`Self::ca_certificate`], or else from a CA that the system trusts.
     #[must_use]
     pub fn endpoint(mut self, endpoint: impl Into<String>) -> Self {
         self.endpoints.push(endpoint.into());
         self
     }
 
-    /// Adds nodes by their client addresses. One reachable node is enough, because it lists the others.
+    /// Adds several [endpoints](Self::endpoint). One reachable node is enough, because it lists the others.
     #[must_use]
     pub fn endpoints(mut self, endpoints: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.endpoints.extend(endpoints.into_iter().map(Into::into));
@@ -162,7 +171,7 @@ impl ClientBuilder {
         self
     }
 
-    /// Presents a certificate to nodes (PEM files).
+    /// Presents a certificate to nodes (PEM files), but never to a URL.
     #[must_use]
     pub fn certificate(mut self, certificate: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
         self.credentials.certificate = Some((certificate.into(), key.into()));
@@ -186,17 +195,27 @@ impl ClientBuilder {
     /// Builds the client. It connects when it is first used.
     ///
     /// # Errors
-    /// [`Error::InvalidArgument`] if there are no endpoints, if one is not `host:port`, or if a file cannot be used.
+    /// [`Error::InvalidArgument`] if there are no endpoints, if one is neither `host:port` nor a URL, or if a file cannot be
+    /// used.
     pub fn build(mut self) -> Result<Client, Error> {
-        let endpoints = self.endpoints.iter().map(|text| text.parse()).collect::<Result<Vec<Address>, _>>()?;
+        let endpoints = self.endpoints.iter().map(|text| Address::of_endpoint(text)).collect::<Result<Vec<_>, _>>()?;
         if endpoints.is_empty() {
             return Err(Error::InvalidArgument("a client needs at least one endpoint".to_owned()));
         }
-        self.settings.tls = self.credentials.tls()?;
+        if !endpoints.iter().all(Address::is_url) {
+            self.settings.tls = self.credentials.tls()?;
+        }
+        if endpoints.iter().any(Address::is_url) {
+            self.settings.web = Some(Arc::new(self.credentials.web(&endpoints, &self.settings)?));
+            // Otherwise a server could lead this client past its proxy, and its token to another host.
+            self.settings.discover_members = false;
+        }
         self.settings.token = self.credentials.token_file.as_deref().map(TokenFile::open).transpose()?;
-        let exposes_token = self.settings.token.is_some() && self.settings.tls.is_none();
-        if let Some(endpoint) = endpoints.iter().find(|endpoint| exposes_token && !endpoint.is_loopback()) {
-            let problem = format!("a token is not sent to {endpoint} in plaintext; add `ca_certificate`");
+        let exposes_token =
+            |endpoint: &&Address| self.settings.token.is_some() && !self.settings.keeps_secrets(endpoint);
+        if let Some(endpoint) = endpoints.iter().find(exposes_token) {
+            let remedy = if endpoint.is_url() { "use https" } else { "add `ca_certificate`" };
+            let problem = format!("a token is not sent to {endpoint} in plaintext; {remedy}");
             return Err(Error::InvalidArgument(problem));
         }
         Ok(Client::new(Arc::new(Network::new(endpoints, self.settings))))
@@ -213,16 +232,37 @@ impl Credentials {
             }
             return Ok(None);
         };
-        let server_name = self.server_name.clone().map(|name| {
-            let problem = format!("server name \"{}\" is not a host name", name.escape_debug());
-            ServerName::try_from(name).map_err(|_| Error::InvalidArgument(problem))
-        });
-        let (own, server_name) = (self.certificate.clone(), server_name.transpose()?);
+        let (own, server_name) = (self.certificate.clone(), self.server_name()?);
         let connector = match authorities {
             Authorities::File(authorities) => connector(ClientFiles { authorities, own, server_name }.watched()),
             Authorities::System => ClientFiles::watched_with_system_authorities(own, server_name).and_then(connector),
         };
         connector.map(Some).map_err(|error| Error::InvalidArgument(error.to_string()))
+    }
+
+    /// Prepares the connections to the URLs among these endpoints.
+    fn web(&self, endpoints: &[Address], settings: &Settings) -> Result<Web, Error> {
+        let plaintext = endpoints.iter().find(|endpoint| endpoint.is_url() && !endpoint.is_https());
+        if let Some(url) = plaintext.filter(|_| self.authorities.is_some()) {
+            let problem = format!("a client that is given a CA never speaks plaintext; use https in place of {url}");
+            return Err(Error::InvalidArgument(problem));
+        }
+        let tls = WebTls::trusting(match &self.authorities {
+            Some(Authorities::File(file)) => Some(file.clone()),
+            Some(Authorities::System) | None => None,
+        });
+        match &tls {
+            Err(error) if endpoints.iter().any(Address::is_https) => Err(Error::InvalidArgument(error.to_string())),
+            _ => Web::new(settings, tls, self.server_name()?),
+        }
+    }
+
+    fn server_name(&self) -> Result<Option<ServerName<'static>>, Error> {
+        let parse = |name: String| {
+            let problem = format!("server name \"{}\" is not a host name", name.escape_debug());
+            ServerName::try_from(name).map_err(|_| Error::InvalidArgument(problem))
+        };
+        self.server_name.clone().map(parse).transpose()
     }
 }
 

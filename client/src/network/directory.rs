@@ -1,6 +1,6 @@
 //! Keeps track of the nodes that a client knows, with their connections and health.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -50,6 +50,8 @@ struct Node {
     refused: Option<Instant>,
     /// Present from a failure until the node answers again.
     outage: Option<Outage>,
+    /// The series in which its last answer to a query without a key was invalid.
+    spoilt_series: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -61,12 +63,14 @@ struct Outage {
 
 impl Node {
     fn new(address: Address, endpoint: bool) -> Self {
-        Self { address, endpoint, link: None, refused: None, outage: None }
+        Self { address, endpoint, link: None, refused: None, outage: None, spoilt_series: BTreeSet::new() }
     }
 
     /// Lower is better.
-    fn rank(&self, now: Instant) -> (bool, bool) {
-        (self.outage.is_some(), self.refused.is_some_and(|refused| now.duration_since(refused) < PENALTY))
+    fn rank(&self, now: Instant) -> (bool, bool, bool) {
+        let has_refused = self.refused.is_some_and(|refused| now.duration_since(refused) < PENALTY);
+        // Invalid answers are worst, since a lookup that gets one must not try again.
+        (!self.spoilt_series.is_empty(), self.outage.is_some(), has_refused)
     }
 
     fn fail(&mut self, now: Instant) {
@@ -108,8 +112,8 @@ impl Directory {
         advance(&mut self.inner.lock().lookup_turn)
     }
 
-    /// All nodes, best first: the leader if it is preferred, then the others, those that have refused, and those that have failed.
-    /// Equally good nodes take turns.
+    /// All nodes, best first: the leader if it is preferred, then the others, those that have refused, those that have failed,
+    /// and those that spoil their answers. Equally good nodes take turns.
     pub(super) fn candidates(&self, turn: usize, prefer_leader: bool, now: Instant) -> Vec<Address> {
         let inner = self.inner.lock();
         let leader = inner.leader.as_ref().filter(|_| prefer_leader);
@@ -210,6 +214,13 @@ impl Directory {
         }
     }
 
+    /// Gives later calls a new link instead of this one. Those that are using it go on.
+    pub(super) fn retire_link(&self, link: &Arc<Link>) {
+        if let Some(node) = self.inner.lock().known(&link.address) {
+            node.link.take_if(|current| Arc::ptr_eq(current, link));
+        }
+    }
+
     /// Opens new connections from now on.
     pub(crate) fn disconnect(&self) {
         self.inner.lock().nodes.iter_mut().for_each(|node| node.link = None);
@@ -247,6 +258,18 @@ impl Directory {
         let Some(node) = inner.known(address) else { return };
         node.refused = Some(now);
         inner.suspect(address);
+    }
+
+    /// Records whether a node's answer to a query without a key was valid. Returns whether that differs from the last time.
+    pub(crate) fn note_validity(&self, address: &Address, series: &str, is_valid: bool) -> bool {
+        let mut inner = self.inner.lock();
+        let Some(node) = inner.known(address) else { return false };
+        if is_valid {
+            return node.spoilt_series.remove(series);
+        }
+        // A new connection may lead to another server behind the same address.
+        node.link = None;
+        node.spoilt_series.insert(series.to_owned())
     }
 
     /// The nodes that have failed and are due for a health check. They are not due again while that may take.

@@ -1,6 +1,6 @@
 //! Classifies failed attempts and derives the error of the whole call. Pure.
 
-use std::{error::Error as _, time::Duration};
+use std::{error::Error as StdError, iter::successors, sync::Arc, time::Duration};
 
 use silhouette_proto::{connect_error, is_outcome_unknown};
 use silhouette_tls::TlsError;
@@ -9,21 +9,33 @@ use tonic::{Code, Status};
 use crate::{Error, Reason, Refusal, error::for_people, refusal::TryAgain};
 
 /// Why an attempt at one node failed.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum Failure {
-    /// There was no connection, so the node has not received the call.
+    /// There was no connection to the node, so it has not received the call.
+    #[error("{0}")]
     NotSent(String),
     /// The node and this client do not trust each other, so there was no connection.
+    #[error("{0}")]
     NotSecured(String),
     /// There was no answer. The node may have received the call and carried it out.
+    #[error("{0}")]
     Broken(String),
     /// The node answers nothing, while another does. Only lookups give up so early.
+    #[error("no answer, not even to a health check")]
     Silent,
     /// The node refused the call.
+    #[error("{}", .0.message())]
     Refused(Refusal),
+    /// A web server limits this client's rate, or has asked for a pause.
+    #[error("{cause}")]
+    Throttled { cause: String, pause: Option<Duration> },
+    /// The call is neither a lookup nor a download, so it was not sent to a URL.
+    #[error("a URL serves only lookups and downloads")]
+    NotAtUrl,
     /// The answer did not come from a Silhouette server.
+    #[error("{message}")]
     Foreign {
-        /// The gRPC code.
+        /// The gRPC code, which is `Unknown` if the answer was not gRPC.
         code: Code,
         /// Its message.
         message: String,
@@ -33,6 +45,9 @@ pub(crate) enum Failure {
 impl Failure {
     /// Reads the status of a failed call.
     pub(crate) fn from_status(status: &Status) -> Self {
+        if let Some(failure) = Self::find(status) {
+            return failure.clone();
+        }
         if let Some(refusal) = Refusal::from_status(status) {
             return Self::Refused(refusal);
         }
@@ -45,7 +60,24 @@ impl Failure {
             return Self::NotSent(status.message().to_owned());
         }
         let (code, message) = (status.code(), status.message().to_owned());
-        if is_outcome_unknown(code) { Self::Broken(message) } else { Self::Foreign { code, message } }
+        if is_outcome_unknown(code) {
+            return Self::Broken(status.source().map_or(message, innermost));
+        }
+        Self::Foreign { code, message }
+    }
+
+    /// The failure among the causes of an error, if a transport has already classified it.
+    pub(super) fn find<'a>(error: &'a (dyn StdError + 'static)) -> Option<&'a Self> {
+        successors(Some(error), |&error| error.source()).find_map(|error| error.downcast_ref())
+    }
+
+    /// Something other than a gRPC server has answered.
+    pub(super) fn foreign(message: impl Into<String>) -> Self {
+        Self::Foreign { code: Code::Unknown, message: message.into() }
+    }
+
+    pub(super) fn no_connection(after: Duration) -> Self {
+        Self::NotSent(format!("no connection within {}", for_people(after)))
     }
 
     /// The node did not respond within this time.
@@ -56,9 +88,9 @@ impl Failure {
     /// Whether and where the call can be retried.
     pub(crate) fn try_again(&self) -> TryAgain {
         match self {
-            Self::NotSent(_) | Self::Broken(_) | Self::Silent => TryAgain::Repeat,
+            Self::NotSent(_) | Self::Broken(_) | Self::Silent | Self::Throttled { .. } => TryAgain::Repeat,
             Self::Refused(refusal) => refusal.try_again(),
-            Self::NotSecured(_) | Self::Foreign { .. } => TryAgain::Elsewhere,
+            Self::NotSecured(_) | Self::Foreign { .. } | Self::NotAtUrl => TryAgain::Elsewhere,
         }
     }
 
@@ -67,19 +99,47 @@ impl Failure {
         match self {
             Self::Broken(_) | Self::Silent => true,
             Self::Refused(refusal) => refusal.is(Reason::OutcomeUnknown),
-            Self::NotSent(_) | Self::NotSecured(_) | Self::Foreign { .. } => false,
+            Self::NotSent(_) | Self::NotSecured(_) | Self::Foreign { .. } | Self::Throttled { .. } | Self::NotAtUrl => {
+                false
+            }
         }
     }
 
-    /// The reason in a few words, for errors and logs.
-    pub(crate) fn cause(&self) -> String {
+    /// How long the server asks the client to wait.
+    pub(super) fn retry_after(&self) -> Option<Duration> {
         match self {
-            Self::NotSent(cause) | Self::NotSecured(cause) | Self::Broken(cause) => cause.clone(),
-            Self::Silent => "no answer, not even to a health check".to_owned(),
-            Self::Refused(refusal) => refusal.message().to_owned(),
-            Self::Foreign { message, .. } => message.clone(),
+            Self::Refused(refusal) => refusal.retry_after(),
+            Self::Throttled { pause, .. } => *pause,
+            _ => None,
         }
     }
+}
+
+impl From<&TlsError> for Failure {
+    fn from(error: &TlsError) -> Self {
+        match error {
+            TlsError::Unreachable(cause) => Self::NotSent(cause.clone()),
+            refused => Self::NotSecured(refused.to_string()),
+        }
+    }
+}
+
+/// Carries a failure through a generated client, to [`Failure::from_status`].
+impl From<Failure> for Status {
+    fn from(failure: Failure) -> Self {
+        let mut status = Self::unavailable(failure.to_string());
+        status.set_source(Arc::new(failure));
+        status
+    }
+}
+
+/// The innermost cause of an error, which is the most informative one.
+pub(super) fn innermost(error: &dyn StdError) -> String {
+    let mut innermost = error;
+    while let Some(source) = innermost.source() {
+        innermost = source;
+    }
+    innermost.to_string()
 }
 
 /// Collects the failures of a call's attempts.
@@ -88,12 +148,17 @@ pub(crate) struct AttemptErrors {
     refused: Option<Refusal>,
     /// The refusal of a mirror that excludes the round. It counts only if no other server has failed, since that one may have it.
     excluded: Option<Refusal>,
-    last: Option<Failure>,
+    /// With the server at which it happened.
+    last: Option<(String, Failure)>,
     ambiguous: Option<String>,
 }
 
 impl AttemptErrors {
-    pub(crate) fn add(&mut self, failure: Failure) {
+    pub(crate) fn add(&mut self, server: String, failure: Failure) {
+        // Beside a URL, the failure of a node is the one that matters.
+        if matches!(failure, Failure::NotAtUrl) && self.last.is_some() {
+            return;
+        }
         if let Failure::Refused(refusal) = &failure
             && refusal.is_excluded_by_mirror()
         {
@@ -101,7 +166,10 @@ impl AttemptErrors {
             return;
         }
         if failure.is_ambiguous() {
-            self.ambiguous = Some(failure.cause());
+            self.ambiguous = Some(match &failure {
+                Failure::Refused(refusal) => refusal.message().to_owned(),
+                _ => format!("{server}: {failure}"),
+            });
         }
         if let Failure::Refused(refusal) = &failure {
             // A temporary refusal says more about the call than one that is only due to a single node's state.
@@ -110,7 +178,7 @@ impl AttemptErrors {
                 self.refused = Some(refusal.clone());
             }
         }
-        self.last = Some(failure);
+        self.last = Some((server, failure));
     }
 
     /// Clears the failures after progress. If the answer to a change was lost, its outcome remains unknown.
@@ -128,18 +196,27 @@ impl AttemptErrors {
             }
             return Error::OutcomeUnknown { what, cause, request: None };
         }
-        match (self.refused, self.last) {
-            // A node that answered knows more than one that cannot be reached.
-            (Some(refusal), _) => Error::Refused(refusal),
-            (None, Some(Failure::NotSecured(cause))) => {
-                Error::precondition(Reason::NotSecured, format!("no secure connection to {addresses}: {cause}"))
+        // A node that answered knows more than one that cannot be reached.
+        if let Some(refusal) = self.refused {
+            return Error::Refused(refusal);
+        }
+        let Some((server, failure)) = self.last else {
+            return self.excluded.map_or_else(|| Error::timed_out(what, after), Error::Refused);
+        };
+        let (cause, request) = (format!("{server}: {failure}"), None);
+        match failure {
+            Failure::Refused(refusal) => Error::Refused(refusal),
+            Failure::NotSecured(_) => {
+                Error::precondition(Reason::NotSecured, format!("no secure connection to {cause}"))
             }
-            (None, Some(Failure::NotSent(cause))) => Error::Unreachable { addresses, cause, request: None },
-            (None, Some(Failure::Foreign { code, message })) => {
-                Error::Foreign { code: format!("{code:?}"), message, request: None }
+            Failure::NotSent(_) | Failure::Throttled { .. } => Error::Unreachable { addresses, cause, request },
+            Failure::Foreign { code, message } => {
+                Error::Foreign { server, code: format!("{code:?}"), message, request }
             }
-            (None, None) => self.excluded.map_or_else(|| Error::timed_out(what, after), Error::Refused),
-            (None, Some(_)) => Error::timed_out(what, after),
+            Failure::Broken(_) | Failure::Silent => Error::TimedOut { what, after, cause: Some(cause), request },
+            Failure::NotAtUrl => {
+                Error::InvalidArgument(format!("{cause}; {what} needs a node's client address, as HOST:PORT"))
+            }
         }
     }
 }
@@ -159,7 +236,7 @@ mod tests {
 
     fn conclude(failures: impl IntoIterator<Item = Failure>, changes: bool) -> Error {
         let mut errors = AttemptErrors::default();
-        failures.into_iter().for_each(|failure| errors.add(failure));
+        failures.into_iter().for_each(|failure| errors.add("a:1".to_owned(), failure));
         errors.conclude("the test", changes, Duration::from_secs(1), "a:1".to_owned())
     }
 
@@ -181,9 +258,22 @@ mod tests {
         let failures = [refused(Reason::MemberUnreachable), Failure::silent(Duration::from_nanos(5_416_485))];
         assert_eq!(
             conclude(failures, true).to_string(),
-            "the outcome of the test is unknown (no answer within 5ms; the last refusal was MEMBER_UNREACHABLE: sentence); \
+            "the outcome of the test is unknown (a:1: no answer within 5ms; the last refusal was MEMBER_UNREACHABLE: sentence); \
              repeat the same call"
         );
+    }
+
+    #[test]
+    fn a_timeout_names_the_last_server_and_what_it_did() {
+        let error = conclude([Failure::silent(Duration::from_millis(5))], false);
+        assert_eq!(error.to_string(), "the test did not finish within 1s: a:1: no answer within 5ms");
+    }
+
+    #[test]
+    fn a_url_among_the_endpoints_does_not_hide_that_the_nodes_are_down() {
+        let down = Failure::NotSent("connection refused".to_owned());
+        assert_eq!(conclude([down, Failure::NotAtUrl], true).known_reason(), Some(Reason::Unreachable));
+        assert_eq!(conclude([Failure::NotAtUrl], true).known_reason(), Some(Reason::InvalidArgument));
     }
 
     #[test]

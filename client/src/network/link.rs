@@ -1,30 +1,22 @@
 //! A connection to one node, which calls share, and what has arrived on it.
 
 use std::{
-    io,
-    pin::Pin,
     sync::{Arc, atomic::AtomicBool},
-    task::{Context, Poll},
     time::Duration,
 };
 
-use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
+use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use silhouette_tls::{Stream, TlsError};
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
     sync::{OnceCell, watch},
     time::{Instant, sleep_until, timeout},
 };
-use tonic::transport::Endpoint;
-use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
-use tower::ServiceExt as _;
+use tonic::transport::{Channel, Endpoint};
+use tower::{ServiceExt as _, service_fn};
 
-use super::{Address, Failure};
-use crate::{
-    request::{AddMetadata, Connection},
-    settings::Settings,
-};
+use super::{Address, Connection, Failure, connection::Transport, failure::innermost, metered::Meter, web::WebChannel};
+use crate::settings::Settings;
 
 /// Flow-control window of a stream, so that a hint arrives at more than 64 KiB per round trip. A connection has twice as much.
 const WINDOW_BYTES: u32 = 2 << 20;
@@ -35,13 +27,14 @@ const FRAME_BYTES: u32 = 512 << 10;
 /// How long a ping may go unanswered before the connection is closed: longer than any call should take to upload.
 const LONGEST_PING: Duration = Duration::from_mins(2);
 
-/// A connection to a node. It exists before it is open, so that concurrent calls open it only once.
+/// A connection to a node. It exists before it is open, so that concurrent calls open it only once. At a URL, it is a pool
+/// of connections, since HTTP/1.1 carries one call at a time.
 #[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) address: Address,
     window_bytes: u32,
     connection: OnceCell<Result<Connection, Failure>>,
-    received: Arc<Mutex<Received>>,
+    meter: Meter,
     /// For each unanswered call with queries, the time by which the node should have received it.
     uploads: Mutex<Vec<Instant>>,
     /// When the latest call began that has been answered.
@@ -50,13 +43,6 @@ pub(crate) struct Link {
     pub(super) is_examined: AtomicBool,
     /// Becomes true if it is. The link is not used again.
     pub(super) is_silent: watch::Sender<bool>,
-}
-
-/// What has arrived on a connection, including frames that belong to no call.
-#[derive(Debug, Clone, Copy)]
-struct Received {
-    bytes: u64,
-    at: Instant,
 }
 
 /// An unanswered call with queries, during which the node may have nothing to send.
@@ -81,7 +67,7 @@ impl Link {
             address,
             window_bytes,
             connection: OnceCell::new(),
-            received: Arc::new(Mutex::new(Received { bytes: 0, at: Instant::now() })),
+            meter: Meter::new(),
             uploads: Mutex::default(),
             answered: Mutex::default(),
             is_examined: AtomicBool::new(false),
@@ -106,11 +92,19 @@ impl Link {
     }
 
     async fn open(&self, settings: &Settings) -> Result<Connection, Failure> {
+        let (address, meter) = (&self.address, self.meter.clone());
+        let transport = match settings.web.as_ref().filter(|_| address.is_url()) {
+            Some(web) => Transport::Web(Arc::new(WebChannel::new(Arc::clone(web), address.clone(), meter))),
+            None => Transport::Grpc(self.open_channel(settings).await?, meter),
+        };
+        let token = settings.token.clone().filter(|_| settings.keeps_secrets(address));
+        Ok(Connection::new(address.clone(), transport, token))
+    }
+
+    async fn open_channel(&self, settings: &Settings) -> Result<Channel, Failure> {
         let (address, time_limit) = (&self.address, settings.connect_timeout);
-        let not_sent = |error: &(dyn std::error::Error + 'static)| match TlsError::find(error) {
-            Some(TlsError::Unreachable(cause)) => Failure::NotSent(format!("{address}: {cause}")),
-            Some(refused) => Failure::NotSecured(refused.to_string()),
-            None => Failure::NotSent(format!("{address}: {}", innermost(error))),
+        let not_sent = |error: &(dyn std::error::Error + 'static)| {
+            TlsError::find(error).map_or_else(|| Failure::NotSent(innermost(error)), Failure::from)
         };
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|error| not_sent(&error))?
@@ -122,41 +116,31 @@ impl Link {
             // so it is left to each call to decide when silence has lasted too long.
             .http2_keep_alive_interval(settings.attempt_timeout / 2)
             .keep_alive_timeout(LONGEST_PING);
-        let received = Arc::clone(&self.received);
-        let metered = move |stream| TokioIo::new(Metered { stream, received });
+        let meter = self.meter.clone();
         let connecting = async {
             if let Some(tls) = settings.tls.clone() {
-                let connector = tls.map_response(move |stream: TokioIo<Stream>| metered(stream.into_inner()));
+                let connector = tls.map_response(move |stream: TokioIo<Stream>| meter.attach(stream.into_inner()));
                 return endpoint.connect_with_connector(connector).await;
             }
-            let mut tcp = HttpConnector::new();
-            tcp.set_nodelay(true);
-            // Divided among the addresses of a host, so that one which does not answer leaves time for the others.
-            tcp.set_connect_timeout(Some(time_limit));
-            let connector = tcp.map_response(move |stream: TokioIo<_>| metered(Stream::Plain(stream.into_inner())));
-            endpoint.connect_with_connector(connector).await
+            let (dialer, address) = (settings.dialer.clone(), address.clone());
+            let dial = service_fn(move |_| {
+                let (dialer, address) = (dialer.clone(), address.clone());
+                async move { dialer.dial(address.as_str(), None).await }
+            });
+            endpoint.connect_with_connector(dial.map_response(move |stream| meter.attach(stream))).await
         };
-        let connected = timeout(time_limit, connecting).await.map_err(|_| {
-            let time_limit = humantime::format_duration(time_limit);
-            Failure::NotSent(format!("{address}: no connection within {time_limit}"))
-        })?;
-        // Tokens are secrets.
-        let token = settings.token.clone().filter(|_| settings.tls.is_some() || address.is_loopback());
-        Ok(AddMetadata::wrap(connected.map_err(|error| not_sent(&error))?, token))
+        let connected = timeout(time_limit, connecting).await.map_err(|_| Failure::no_connection(time_limit))?;
+        connected.map_err(|error| not_sent(&error))
     }
 
-    /// Sends a health check, which a server answers without queueing it. Any answer counts, even a refusal.
+    /// Sends a health check, which a server answers without queueing it.
     pub(super) async fn probe(&self, settings: &Settings) -> Result<(), Failure> {
-        let answer = HealthClient::new(self.connect(settings).await?).check(HealthCheckRequest::default()).await;
-        match answer.map_err(|status| Failure::from_status(&status)) {
-            Ok(_) | Err(Failure::Refused(_) | Failure::Foreign { .. }) => Ok(()),
-            Err(failure) => Err(failure),
-        }
+        self.connect(settings).await?.probe().await
     }
 
     /// The number of bytes that have arrived.
     pub(super) fn bytes_received(&self) -> u64 {
-        self.received.lock().bytes
+        self.meter.read().bytes
     }
 
     /// Returns once nothing has arrived for this long, counted from now at the earliest.
@@ -166,7 +150,7 @@ impl Link {
             // A duration that is too long for the clock never ends.
             let Some(end) = since.checked_add(duration) else { return std::future::pending().await };
             sleep_until(end).await;
-            let last = self.received.lock().at;
+            let last = self.meter.read().at;
             if last <= since {
                 return;
             }
@@ -204,63 +188,5 @@ impl Drop for Upload<'_> {
         if let Some(index) = uploads.iter().position(|end| *end == self.end) {
             uploads.swap_remove(index);
         }
-    }
-}
-
-/// The innermost cause of an error, which is the most informative one.
-fn innermost(error: &dyn std::error::Error) -> String {
-    let mut innermost = error;
-    while let Some(source) = innermost.source() {
-        innermost = source;
-    }
-    innermost.to_string()
-}
-
-/// A stream that records what arrives. On a slow link, a single message or frame can take many seconds.
-struct Metered {
-    stream: Stream,
-    received: Arc<Mutex<Received>>,
-}
-
-impl AsyncRead for Metered {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let outcome = Pin::new(&mut self.stream).poll_read(context, buffer);
-        let bytes = (buffer.filled().len() - before) as u64;
-        if bytes > 0 {
-            let mut received = self.received.lock();
-            *received = Received { bytes: received.bytes + bytes, at: Instant::now() };
-        }
-        outcome
-    }
-}
-
-impl AsyncWrite for Metered {
-    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
     }
 }

@@ -7,6 +7,8 @@ use tokio::time::Instant;
 
 /// The time per byte that is assumed until a call has been timed: that of 512 kbit/s.
 const UNTIMED_SECONDS_PER_BYTE: f64 = 1.0 / 64_000.0;
+/// The time of a call without queries that is assumed until one has been timed.
+const UNTIMED_LATENCY: Duration = Duration::from_millis(100);
 /// The most time that is allowed for the bytes of one call.
 const MAX_TRANSFER_SECONDS: f64 = 60.0;
 
@@ -19,7 +21,7 @@ const WINDOW_MEMORY: Duration = Duration::from_secs(10);
 const ANSWERS_PER_ATTEMPT: u32 = 10;
 /// The second attempts of a new client, and the most that a client can save up.
 const FIRST_ATTEMPTS: u32 = 3;
-const MAX_ATTEMPTS: u32 = 10;
+pub(super) const MAX_ATTEMPTS: u32 = 10;
 
 /// Shared by all lookups of a client. It changes only with the sizes of calls and the times of their answers.
 #[derive(Debug)]
@@ -28,6 +30,7 @@ pub(crate) struct Pace(Mutex<Inner>);
 #[derive(Debug)]
 struct Inner {
     seconds_per_byte: f64,
+    latency: Duration,
     window: Option<(u64, Instant)>,
     /// The budget for second attempts, counted in answers.
     credit: u32,
@@ -36,7 +39,12 @@ struct Inner {
 impl Default for Pace {
     fn default() -> Self {
         let credit = FIRST_ATTEMPTS * ANSWERS_PER_ATTEMPT;
-        Self(Mutex::new(Inner { seconds_per_byte: UNTIMED_SECONDS_PER_BYTE, window: None, credit }))
+        Self(Mutex::new(Inner {
+            seconds_per_byte: UNTIMED_SECONDS_PER_BYTE,
+            latency: UNTIMED_LATENCY,
+            window: None,
+            credit,
+        }))
     }
 }
 
@@ -46,19 +54,36 @@ impl Pace {
         Duration::from_secs_f64((2.0 * self.0.lock().seconds_per_byte * bytes as f64).min(MAX_TRANSFER_SECONDS))
     }
 
+    /// Like [`Self::transfer_time`], but it also allows for the round trip of a call without queries.
+    pub(super) fn answer_time(&self, bytes: u64) -> Duration {
+        let latency = self.0.lock().latency;
+        self.transfer_time(bytes).max(2 * latency)
+    }
+
     /// Records how long a call with this many bytes took. A slow answer counts at once. A quick one only halves the estimate,
     /// since a slow link may let a burst through.
     pub(super) fn note_time(&self, bytes: u64, time: Duration) {
-        if bytes > 0 {
-            let mut inner = self.0.lock();
+        let mut inner = self.0.lock();
+        if bytes == 0 {
+            inner.latency = time.max(inner.latency / 2);
+        } else {
             inner.seconds_per_byte = (time.as_secs_f64() / bytes as f64).max(inner.seconds_per_byte / 2.0);
         }
     }
 
     /// Adds an answer to the budget.
     pub(super) fn note_answer(&self) {
+        self.add_credit(1);
+    }
+
+    /// Pays back second attempts that have got past a silent server, and so have added no load.
+    pub(super) fn refund_attempts(&self, attempts: u32) {
+        self.add_credit(attempts * ANSWERS_PER_ATTEMPT);
+    }
+
+    fn add_credit(&self, answers: u32) {
         let mut inner = self.0.lock();
-        inner.credit = (inner.credit + 1).min(MAX_ATTEMPTS * ANSWERS_PER_ATTEMPT);
+        inner.credit = (inner.credit + answers).min(MAX_ATTEMPTS * ANSWERS_PER_ATTEMPT);
     }
 
     /// Takes a second attempt from the budget, if there is one left.

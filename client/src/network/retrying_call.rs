@@ -6,16 +6,13 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::{Response, Status};
 
 use super::{
-    Address, Call, Failure, Link, Network,
+    Address, Call, Connection, Failure, Link, Network,
     endpoint_selector::{Backoff, EndpointSelector, Step},
     failure::AttemptErrors,
+    hedging::Reply,
+    pending::PendingCall,
 };
-use crate::{
-    Error, Reason, Refusal,
-    refusal::TryAgain,
-    request,
-    request::{Connection, with_request_id},
-};
+use crate::{Error, Reason, Refusal, refusal::TryAgain, request, request::with_request_id};
 
 /// If at least this much arrives while an attempt waits, a slow link is still delivering answers. Pings take far less.
 const FLOWING_BYTES: u64 = 4 << 10;
@@ -33,6 +30,7 @@ pub(crate) struct RetryingCall {
     avoided: Vec<Address>,
     selector: EndpointSelector,
     errors: AttemptErrors,
+    pending: PendingCall,
     time_limit: Duration,
     since: Instant,
     /// The time that is allowed for the call's bytes. It doubles after each attempt without an answer, as the link may be slower
@@ -65,6 +63,7 @@ impl RetryingCall {
             avoided: Vec::new(),
             selector,
             errors: AttemptErrors::default(),
+            pending: network.pending.entry(),
             time_limit: time_limit.saturating_add(call.computing_time),
             since: Instant::now(),
             transfer_time: network.pace.transfer_time(call.bytes),
@@ -76,21 +75,21 @@ impl RetryingCall {
     /// The same call, as the repetition of one that was refused. If it gets no answer, its error names that refusal.
     pub(crate) fn after(mut self, refusal: Option<Refusal>) -> Self {
         if let Some(refusal) = refusal {
-            self.errors.add(Failure::Refused(refusal));
+            self.errors.add(String::new(), Failure::Refused(refusal));
         }
         self
     }
 
     /// Makes a unary call, and retries it until it is answered, refused or timed out.
-    pub(crate) async fn answer<T, A>(mut self, ask: impl Fn(Connection) -> A + Send) -> Result<T, Error>
+    pub(crate) async fn answer<T, A>(mut self, mut ask: impl Fn(Connection) -> A + Send) -> Result<T, Error>
     where
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         with_request_id(async {
             loop {
                 let (link, connection) = self.connect().await?;
-                if let Some(answer) = self.attempt(&link, ask(connection)).await? {
-                    return Ok(answer.into_inner());
+                if let Some(reply) = self.hedged_attempt(&link, connection, &mut ask).await? {
+                    return Ok(reply.response.into_inner());
                 }
             }
         })
@@ -113,16 +112,37 @@ impl RetryingCall {
         link: &Arc<Link>,
         answer: impl Future<Output = Result<T, Status>> + Send,
     ) -> Result<Option<T>, Error> {
-        let (begun, upload) = (Instant::now(), (self.call.bytes > 0).then(|| link.begin_upload(self.transfer_time)));
-        let outcome = self.wait(link, answer, |_| ()).await;
+        let reply = self.wait_for_reply(link, pin!(Reply::to(answer, Arc::clone(link)))).await?;
+        Ok(reply.map(|reply| reply.response))
+    }
+
+    /// Like [`Self::attempt`], for a request that [may be sent again](super::hedging) while it waits.
+    pub(crate) async fn hedged_attempt<T, A: Future<Output = Result<T, Status>>>(
+        &mut self,
+        link: &Arc<Link>,
+        connection: Connection,
+        ask: impl FnMut(Connection) -> A,
+    ) -> Result<Option<Reply<T>>, Error> {
+        let (network, call) = (Arc::clone(&self.network), self.call);
+        self.wait_for_reply(link, pin!(network.hedged(link, connection, call, ask))).await
+    }
+
+    async fn wait_for_reply<T>(
+        &mut self,
+        link: &Arc<Link>,
+        reply: impl Future<Output = Result<Reply<T>, Status>>,
+    ) -> Result<Option<Reply<T>>, Error> {
+        let upload = (self.call.bytes > 0).then(|| link.begin_upload(self.transfer_time));
+        let outcome = self.wait(link, reply, |_| ()).await;
         drop(upload);
         match outcome {
-            Ok(answer) => {
+            Ok(reply) => {
+                self.pending.end();
                 self.network.directory().answered(&link.address);
-                link.note_answer(begun);
+                reply.link.note_answer(reply.sent);
                 self.network.pace.note_answer();
-                self.network.pace.note_time(self.call.bytes, begun.elapsed());
-                Ok(Some(answer))
+                self.network.pace.note_time(self.call.bytes, reply.sent.elapsed());
+                Ok(Some(reply))
             }
             Err(failure) => self.fail(&link.address, failure).map(|()| None),
         }
@@ -135,6 +155,7 @@ impl RetryingCall {
         link: &Arc<Link>,
         message: impl Future<Output = Result<T, Status>> + Send,
     ) -> Result<T, Failure> {
+        self.pending.note(&link.address, "only a part of its answer has arrived so far".to_owned());
         self.wait(link, message, Self::progressed).await
     }
 
@@ -143,7 +164,7 @@ impl RetryingCall {
     async fn wait<T>(
         &mut self,
         link: &Arc<Link>,
-        answer: impl Future<Output = Result<T, Status>> + Send,
+        answer: impl Future<Output = Result<T, Status>>,
         on_data: fn(&mut Self),
     ) -> Result<T, Failure> {
         let (network, call, begun) = (Arc::clone(&self.network), self.call, Instant::now());
@@ -197,7 +218,10 @@ impl RetryingCall {
             };
             match self.selector.step(candidates, request::random_fraction()) {
                 Step::Ask(address) if self.avoided.contains(&address) => {}
-                Step::Ask(address) => return Ok(address),
+                Step::Ask(address) => {
+                    self.pending.wait_for(&address);
+                    return Ok(address);
+                }
                 _ if let Some(refusal) = self.gone.take() => return Err(Error::Refused(refusal)),
                 Step::GiveUp => return Err(self.conclude()),
                 Step::Pause(pause) => {
@@ -213,7 +237,8 @@ impl RetryingCall {
 
     /// Records a failed attempt. Returns an error if the call cannot be retried.
     pub(crate) fn fail(&mut self, address: &Address, failure: Failure) -> Result<(), Error> {
-        tracing::debug!(%address, call = self.call.what, cause = failure.cause(), "attempt failed");
+        tracing::debug!(%address, call = self.call.what, cause = %failure, "attempt failed");
+        self.pending.note(address, failure.to_string());
         self.network.record_failure(address, &failure);
         if let Failure::Refused(refusal) = &failure
             && refusal.is(Reason::RoundNotFound)
@@ -243,6 +268,9 @@ impl RetryingCall {
             (Failure::Refused(refusal), _) if self.call.is_optional && refusal.node_is_overloaded() => {
                 return Err(Error::Refused(refusal.clone()));
             }
+            (Failure::Throttled { cause, .. }, _) if self.call.is_optional => {
+                return Err(Error::Refused(Refusal::foreseen(Reason::TooManyDownloads, cause.clone(), &[])));
+            }
             (Failure::Refused(refusal), TryAgain::Elsewhere) if refusal.means_no_cluster() => {
                 self.selector.mark_uninitialised();
             }
@@ -258,28 +286,32 @@ impl RetryingCall {
         if self.only.is_none() && (broken || self.network.directory().knows_members()) {
             self.selector.mark_cluster_exists();
         }
-        if let Failure::Refused(refusal) = &failure {
-            if self.only.is_none() {
-                let named = refusal.suggested_nodes().filter_map(|address| address.parse().ok());
-                let (usable, others): (Vec<_>, Vec<_>) = named.partition(|node| self.network.may_use(node));
-                self.selector.suggest(usable);
-                // The next attempt may reach one of those through the same endpoint, or find that this node has caught up.
-                if !others.is_empty() {
-                    self.selector.mark_retryable();
-                }
-                self.leave_node_behind_balancer(refusal);
-                // Where all servers are overloaded, asking each in turn would multiply the load.
-                let nodes = self.network.directory().addresses();
-                let is_second_attempt = self.call.route.is_some() && refusal.node_is_overloaded() && nodes.len() > 1;
-                if is_second_attempt && !self.network.pace.take_attempt() {
-                    self.selector.postpone(nodes);
-                }
+        if let Failure::Refused(refusal) = &failure
+            && self.only.is_none()
+        {
+            let named = refusal.suggested_nodes().filter_map(|address| address.parse().ok());
+            let (usable, others): (Vec<_>, Vec<_>) = named.partition(|node| self.network.may_use(node));
+            self.selector.suggest(usable);
+            // The next attempt may reach one of those through the same endpoint, or find that this node has caught up.
+            if !others.is_empty() {
+                self.selector.mark_retryable();
             }
-            if let Some(pause) = refusal.retry_after() {
-                self.selector.pause_at_least(pause);
+            self.leave_node_behind_balancer(refusal);
+            // Where all servers are overloaded, asking each in turn would multiply the load.
+            let nodes = self.network.directory().addresses();
+            let is_second_attempt = self.call.route.is_some() && refusal.node_is_overloaded() && nodes.len() > 1;
+            if is_second_attempt && !self.network.pace.take_attempt() {
+                self.selector.postpone(nodes);
             }
         }
-        self.errors.add(failure);
+        // A URL's transport keeps its pause by itself, so the other endpoints need not wait for that.
+        let has_others = self.only.is_none() && self.network.directory().addresses().len() > 1;
+        if let Some(pause) =
+            failure.retry_after().filter(|_| !(has_others && matches!(failure, Failure::Throttled { .. })))
+        {
+            self.selector.pause_at_least(pause);
+        }
+        self.errors.add(self.network.settings().describe(address), failure);
         Ok(())
     }
 
@@ -311,6 +343,7 @@ impl RetryingCall {
         self.selector.restart();
         self.selector.mark_cluster_exists();
         self.errors.progressed();
+        self.pending.end();
         self.gone = None;
     }
 
@@ -335,6 +368,7 @@ impl RetryingCall {
     }
 
     fn conclude(&mut self) -> Error {
+        self.pending.end();
         let addresses = match &self.only {
             Some(address) => vec![address.clone()],
             None => self.network.directory().addresses(),

@@ -6,6 +6,8 @@
 //! | a busy server | it answers the health check | waits; a second attempt needs the [budget](super::pace) |
 //! | a slow link | bytes keep arriving, an upload may still be under way, or no server answers | waits |
 //!
+//! Several servers behind one URL cannot be told apart in this way; see [hedging](super::hedging).
+//!
 //! A server that has failed gets calls again only after it has answered a health check in the background. Nothing here sees a key
 //! or a decrypted byte, and a second attempt sends the same bytes as the first.
 
@@ -22,13 +24,13 @@ use tokio::{
 };
 use tonic::{Response, Status};
 
-use super::{Call, Failure, Link, Network, RetryingCall};
-use crate::{Error, request::Connection};
+use super::{Call, Connection, Failure, Link, Network, RetryingCall, pace::MAX_ATTEMPTS};
+use crate::Error;
 
 /// How long a connection may be quiet during a call before it gets a health check, and how long that may take before other
 /// servers get one too.
-const PATIENCE: Duration = Duration::from_millis(200);
-/// How many other servers, or new connections, are tried to show that the fault is not this client's link.
+pub(super) const PATIENCE: Duration = Duration::from_millis(200);
+/// How many other servers are tried to show that the fault is not this client's link.
 const WITNESSES: usize = 3;
 /// After a witness has answered, the quiet connection gets this many of the witness's round trips. It may still be opening, which
 /// takes as many, and a server that was short of processor time catches up with its connections in any order.
@@ -47,6 +49,9 @@ impl Network {
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         let second_attempt = async {
+            if self.has_only_one_url() {
+                return None;
+            }
             sleep(self.settings.second_attempt_after() + call.computing_time + self.pace.transfer_time(call.bytes))
                 .await;
             if !self.pace.take_attempt() {
@@ -68,6 +73,11 @@ impl Network {
         }
     }
 
+    /// Whether hedging is the only way to reach another server.
+    fn has_only_one_url(&self) -> bool {
+        self.settings.web.is_some() && self.directory.addresses().len() == 1
+    }
+
     /// Waits for a step of a call. For a lookup, it fails as soon as the server turns out to be silent.
     pub(super) async fn unless_silent<T>(
         self: &Arc<Self>,
@@ -75,7 +85,7 @@ impl Network {
         call: Call,
         step: impl Future<Output = Result<T, Failure>>,
     ) -> Result<T, Failure> {
-        if call.route.is_none() {
+        if call.route.is_none() || self.has_only_one_url() {
             return step.await;
         }
         let examine_when_quiet = async {
@@ -110,13 +120,20 @@ impl Network {
             sleep_until(uploads_end).await;
             self.witness_of_silence(&link).await
         };
+        let before = link.bytes_received();
         select! {
             biased;
-            _ = timeout(self.settings.attempt_timeout, link.probe(&self.settings)) => {}
+            probed = timeout(self.settings.attempt_timeout, link.probe(&self.settings)) => {
+                // The budget may be empty, and lookups with short deadlines never fail the link themselves.
+                if probed.is_err() && link.bytes_received() == before {
+                    self.directory.retire_link(&link);
+                }
+            }
             witness = other_that_answers => {
                 tracing::debug!(address = %link.address, "the server is silent");
                 if witness.address == link.address {
                     self.directory.replace_link(witness);
+                    self.pace.refund_attempts(1);
                 } else {
                     self.directory.failed(&link.address, Instant::now());
                 }
@@ -140,10 +157,16 @@ impl Network {
     }
 
     /// Returns another link that answers a health check, if one ever does, and its round-trip time. Without other servers it
-    /// tries new connections to the same address, which may be a load balancer's. Those cost a handshake, so they need the budget.
+    /// tries new connections to the same address, which may lead to another server. Those cost a handshake, so it goes on only
+    /// while the budget lasts.
     async fn find_witness(&self, suspect: &Link) -> (Arc<Link>, Duration) {
         let mut others = self.directory.reachable(Instant::now());
         others.retain(|address| *address != suspect.address);
+        let most_tries = match others.len() {
+            count if suspect.address.is_url() => count.min(WITNESSES),
+            0 => MAX_ATTEMPTS as usize,
+            _ => WITNESSES,
+        };
         let try_one = |(index, other)| async move {
             sleep(PATIENCE * index as u32).await;
             let link = match other {
@@ -155,7 +178,7 @@ impl Network {
             link.probe(&self.settings).await.ok().map(|()| (link, asked.elapsed()))
         };
         let mut tries: FuturesUnordered<_> =
-            (0..WITNESSES).map(|index| (index, others.get(index))).map(try_one).collect();
+            (0..most_tries).map(|index| (index, others.get(index))).map(try_one).collect();
         while let Some(outcome) = tries.next().await {
             if let Some(witness) = outcome {
                 return witness;

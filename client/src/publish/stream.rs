@@ -13,8 +13,7 @@ use tonic::Streaming;
 use super::Chunks;
 use crate::{
     Error, Progress, Reason, RoundUid,
-    network::{Address, Failure, Network, RetryingCall, rounds},
-    request::Connection,
+    network::{Address, Connection, Failure, Network, RetryingCall, rounds},
     retrieval::compute,
 };
 

@@ -11,8 +11,7 @@ use tonic::{Response, Status};
 
 use crate::{
     Agreement, Error, Reason,
-    network::{Address, Call, Network, RetryingCall, Route, cluster},
-    request::Connection,
+    network::{Address, Call, Connection, Network, RetryingCall, Route, cluster},
 };
 
 const TOO_FEW_NODES: &str = "fewer than three endpoints are nodes, so one node and a mirror that copies from it can make a \
@@ -49,6 +48,10 @@ impl Electorate {
         let endpoints = network.directory().endpoints();
         if endpoints.len() >= Agreement::ENOUGH_ENDPOINTS {
             return Ok(Self { voters: endpoints });
+        }
+        if endpoints.iter().all(Address::is_url) {
+            let problem = "a URL counts as one server, so a majority needs three or more endpoints";
+            return Err(Error::InvalidArgument(problem.to_owned()));
         }
         network.warnings.add("with fewer than three endpoints, one node says who votes; name all nodes as endpoints");
         let listing = Call::reads("listing the members").on(route);

@@ -104,8 +104,9 @@ impl<'a> GetMany<'a> {
     }
 
     async fn run(mut self) -> Result<Answers, Error> {
-        let delivery = self.receive_if_needed().await?;
-        self.open_round(delivery).await
+        let source = self.source.clone();
+        let delivery = self.receive_if_needed().await.map_err(|error| source.name_senders(error))?;
+        self.open_round(delivery).await.map_err(|error| source.name_senders(error))
     }
 
     /// Makes all requests; `None` if there is nothing to look up.
@@ -128,7 +129,7 @@ impl<'a> GetMany<'a> {
         let round = self.source.describe(&self.round).await?;
         match self.request_pairs(&round).await {
             Err(error) if !error.is_retryable() && matches!(self.round, RoundName::Uid(_)) => {
-                let Source { network, cache, agreement, route } = &self.source;
+                let Source { network, cache, agreement, route, .. } = &self.source;
                 let described = agreement::describe(network, *agreement, *route, &self.round).await;
                 let corrected = described.ok().filter(|shape| !shape.has_data_of(&round.shape)).ok_or(error)?;
                 let round = cache.accept(&corrected, *agreement)?;
@@ -179,6 +180,9 @@ impl<'a> GetMany<'a> {
                     Err(Error::Refused(refusal)) if call.is_optional || refusal.is(Reason::DownloadsForbidden) => {
                         tracing::debug!(%refusal, "the download was refused, so the lookup queries");
                     }
+                    Err(error @ Error::Foreign { .. }) if call.is_optional => {
+                        tracing::debug!(%error, "a gateway does not pass the download on, so the lookup queries");
+                    }
                     delivery => return delivery,
                 }
             }
@@ -209,10 +213,9 @@ impl<'a> GetMany<'a> {
         let readers = try_join_all(hints).await?;
 
         let keys = pad_keys(self.keys.clone(), lookups).map_err(|_| Error::Randomness)?;
-        let Source { network, route, .. } = source;
+        let network = &source.network;
         let querier = Querier {
-            network,
-            route: *route,
+            source,
             electorate,
             round,
             target: &target,

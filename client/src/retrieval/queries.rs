@@ -17,7 +17,7 @@ use tokio::{sync::Semaphore, time::Instant};
 use tonic::{Response, Status};
 
 use super::{
-    CachedRound,
+    CachedRound, Source,
     electorate::{Electorate, Question, Turnout},
     shape::inconsistent,
     transfer::compute,
@@ -25,8 +25,7 @@ use super::{
 };
 use crate::{
     Error,
-    network::{Call, Network, Route, retrieval},
-    request::Connection,
+    network::{Call, Connection, Network, retrieval},
 };
 
 const QUERYING: Call = Call::reads("looking up a key");
@@ -41,8 +40,7 @@ const MAX_COMPUTING_SECONDS: f64 = 30.0;
 /// Asks the nodes about one round, or about the parts of a list that answer the same queries: any node, or a majority of the
 /// electorate.
 pub(super) struct Querier<'a> {
-    pub(super) network: &'a Arc<Network>,
-    pub(super) route: Route,
+    pub(super) source: &'a Source,
     pub(super) electorate: Option<&'a Electorate>,
     /// The first round of the target.
     pub(super) round: &'a CachedRound,
@@ -99,7 +97,7 @@ impl Querier<'_> {
         keys: Vec<Vec<u8>>,
         mut report: impl FnMut(u64),
     ) -> Result<Vec<UnopenedAnswers>, Error> {
-        let (pace, most_calls) = (&self.network.pace, self.network.settings().queries_in_flight);
+        let (pace, most_calls) = (&self.source.network.pace, self.source.network.settings().queries_in_flight);
         let bytes_per_key = copies(self.electorate) * self.share.targets as u64 * self.bytes_per_query();
         let first = (pace.window_bytes(Instant::now()) / bytes_per_key) as usize;
         let mut window = Window::new(first, self.target.queries_per_call(), most_calls);
@@ -161,11 +159,13 @@ impl Querier<'_> {
         let seconds = passes as f64 * self.plan().matrix_bytes() as f64 / SLOW_BYTES_PER_SECOND;
         let computing_time = Duration::from_secs_f64(seconds.min(MAX_COMPUTING_SECONDS));
         let bytes = queries.len() as u64 * self.bytes_per_query();
-        let call = Call { computing_time, bytes, ..QUERYING }.on(self.route).at_later_server(later_server);
+        let Source { network, route, probed, .. } = self.source;
+        let call = Call { computing_time, bytes, ..QUERYING }.on(*route).at_later_server(later_server);
         let begun = Instant::now();
-        let answers = match self.electorate {
-            None => read(self.network.look_up(call, send).await?)?,
-            Some(electorate) => electorate.decide(self.network, Question { call, ..ANSWER }, send, read).await?,
+        let answers = match (probed, self.electorate) {
+            (Some(server), _) => read(network.call_once(server, call, send).await?)?,
+            (None, None) => read(network.look_up(call, send).await?)?,
+            (None, Some(electorate)) => electorate.decide(network, Question { call, ..ANSWER }, send, read).await?,
         };
         let (queries, decryptors) = (secrets.into_iter().zip(answers).collect(), Arc::clone(&self.decryptors));
         Ok((UnopenedAnswers { queries, decryptors }, begun.elapsed().saturating_sub(computing_time)))
@@ -192,6 +192,7 @@ impl Querier<'_> {
             let further = try_join_all(calls).await?.into_iter().map(|each| each.into_inner().answer);
             response.get_mut().further_answers = further.collect();
         }
+        self.source.senders.lock().insert(connection.address.clone());
         Ok(response)
     }
 }

@@ -1,7 +1,11 @@
 //! Gives a lookup the description, the hint and the encoding of a round: from the cache, or else from servers.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering},
+};
 
+use parking_lot::Mutex;
 use silhouette_lookup::Description;
 use silhouette_pir::Client as Reader;
 
@@ -10,7 +14,7 @@ use super::{
     transfer::{DOWNLOADING, fetch_encoding, fetch_reader},
 };
 use crate::{
-    Agreement, Client, Error, RoundName,
+    Address, Agreement, Client, Error, RoundName,
     network::{Call, Network, Route},
 };
 
@@ -24,12 +28,31 @@ pub(crate) struct Source {
     pub(super) cache: Arc<RoundCache>,
     pub(super) agreement: Agreement,
     pub(super) route: Route,
+    /// The only server that gets the queries, if this is a probe.
+    pub(super) probed: Option<Address>,
+    /// The servers that have answered its queries.
+    pub(super) senders: Arc<Mutex<BTreeSet<Address>>>,
 }
 
 impl Source {
     pub(crate) fn new(client: &Client, route: Route) -> Self {
         let (network, cache) = (Arc::clone(&client.network), Arc::clone(&client.cache));
-        Self { network, cache, agreement: client.agreement(), route }
+        Self { network, cache, agreement: client.agreement(), route, probed: None, senders: Arc::default() }
+    }
+
+    /// Sends queries only to this server, without retries.
+    pub(crate) fn probing(self, server: Address) -> Self {
+        Self { probed: Some(server), ..self }
+    }
+
+    pub(crate) fn has_got_answers(&self) -> bool {
+        !self.senders.lock().is_empty()
+    }
+
+    /// If the error is about an invalid answer, names all servers that have answered. Naming only one could show which of the
+    /// lookup's answers has failed.
+    pub(crate) fn name_senders(&self, error: Error) -> Error {
+        error.sent_by(&*self.senders.lock())
     }
 
     /// The round's description. If the round is identified by its id, the cluster is always asked, because another round may have

@@ -13,8 +13,7 @@ use tonic::{Response, Status, Streaming};
 use super::{Shape, download::Download, shape::inconsistent};
 use crate::{
     Agreement, Error,
-    network::{Address, Call, Failure, Network, RetryingCall, Route, retrieval},
-    request::Connection,
+    network::{Address, Call, Connection, Failure, Network, RetryingCall, Route, retrieval},
 };
 
 pub(super) const DOWNLOADING: Call = Call::reads("downloading the encoding");
@@ -124,8 +123,8 @@ where
         if matches!(error, Error::Inconsistent { .. }) {
             tracing::warn!(%address, %error, "discarded what a node sent");
         }
+        last_error = Some(error.sent_by([&address]));
         attempts.avoid(address);
-        last_error = Some(error);
         network.ensure_discovered(route).await;
     }
 }
@@ -158,11 +157,11 @@ where
         let address = &link.address;
         let invalid = |error| Interruption::Invalid(address.clone(), inconsistent(error));
         let refused = |error| Interruption::Refused(address.clone(), error);
-        let opened = open(connection, assembly.received());
-        let Some(response) = attempts.attempt(&link, opened).await.map_err(refused)? else { continue };
-        let mut parts = response.into_inner();
+        let opened = attempts.hedged_attempt(&link, connection, |connection| open(connection, assembly.received()));
+        let Some(reply) = opened.await.map_err(refused)? else { continue };
+        let mut parts = reply.response.into_inner();
         let failure = loop {
-            let (bytes, total_bytes) = match attempts.next_message(&link, parts.message()).await {
+            let (bytes, total_bytes) = match attempts.next_message(&reply.link, parts.message()).await {
                 Ok(Some(part)) => part.into_part(),
                 Ok(None) => break Failure::Broken("the stream ended too early".to_owned()),
                 Err(failure) => break failure,

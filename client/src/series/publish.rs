@@ -223,6 +223,7 @@ impl<'a> PublishList<'a> {
 
     /// Returns the spec that the round would have, and changes nothing. Only starting it shows whether the nodes have
     /// enough memory.
+    #[doc(hidden)]
     pub async fn check(self) -> Result<RoundSpec, Error> {
         Ok(self.dry_run().await?.0)
     }

@@ -79,20 +79,7 @@ impl Series {
     /// A list that exceeds 1,400 MiB or the cluster's `max_bytes_per_round` is published as up to 16 rounds, its parts.
     /// Their number is the one that makes a first lookup cheapest.
     ///
-    /// ```no_run
-    /// use silhouette_client::lists::{KeyKind, ListBuilder, SigningKey};
-    ///
-    /// # async fn run(client: silhouette_client::Client) -> Result<(), Box<dyn std::error::Error>> {
-    /// let key = SigningKey::from_pem(&std::fs::read_to_string("blocklist.key")?)?;
-    /// let mut domains = ListBuilder::new(KeyKind::Domain)?;
-    /// domains.add(b"phishing.example", b"")?;
-    /// client.series("blocklist").publish_hashed(domains.finish()?).sign_with(key.clone()).await?;
-    ///
-    /// let blocklist = client.series("blocklist").verified_by([key.public_key()])?;
-    /// assert!(blocklist.get("https://WWW.Phishing.example/login").await?.is_some());
-    /// # Ok(())
-    /// # }
-    /// ```
+    /// [`Series`] has an example.
     ///
     /// # Errors
     /// Before anything is uploaded, [`Error::Precondition`] with `LIST_TOO_SHORT` (see [`PublishHashed::min_keys`]),

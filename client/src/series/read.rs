@@ -16,7 +16,8 @@ use super::{
     copies::{FoundList, Restarts},
 };
 use crate::{
-    Answers, Error, Mode, Progress, Shape, ValueType,
+    Answers, Error, Method, Mode, Progress, Shape, ValueType,
+    network::Network,
     request::with_request_id,
     retrieval::{CachedList, Source, check_room_for_keys, compute, get_from_parts},
 };
@@ -39,7 +40,7 @@ pub struct Edition {
 }
 
 impl Edition {
-    fn new(FoundList { list: CachedList { chosen, round }, possibly_old }: &FoundList) -> Self {
+    pub(super) fn new(FoundList { list: CachedList { chosen, round }, possibly_old }: &FoundList) -> Self {
         Self {
             round_id: chosen.round_id.clone(),
             shape: round.latest_shape(),
@@ -120,14 +121,27 @@ impl Series {
     /// [verified](Series::verified_by).
     pub async fn newest(&self) -> Result<Edition, Error> {
         let route = self.client.network.begin_lookup(self.deadline);
-        Ok(Edition::new(&with_request_id(within(self.deadline, self.find_list(route, self.mode))).await?))
+        let finding = within(&self.client.network, self.deadline, self.find_list(route, self.mode));
+        Ok(Edition::new(&with_request_id(finding).await?))
     }
 }
 
 /// Ends a lookup at its deadline. Its transfers belong to the cache, and go on.
-async fn within<T>(deadline: Option<Duration>, lookup: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    let Some(deadline) = deadline else { return lookup.await };
-    timeout(deadline, lookup).await.unwrap_or_else(|_| Err(Error::timed_out("the lookup", deadline)))
+pub(super) fn within<T>(
+    network: &Network,
+    deadline: Option<Duration>,
+    lookup: impl Future<Output = Result<T, Error>>,
+) -> impl Future<Output = Result<T, Error>> {
+    // Boxed here, since the block would hold it twice.
+    let mut lookup = Box::pin(lookup);
+    async move {
+        let Some(after) = deadline else { return lookup.await };
+        // Only borrowed, so that its calls are still pending when the error names their server.
+        timeout(after, &mut lookup).await.unwrap_or_else(|_| {
+            let cause = network.longest_wait(Duration::ZERO);
+            Err(Error::TimedOut { what: "the lookup", after, cause, request: None })
+        })
+    }
 }
 
 /// What a lookup has found.
@@ -187,19 +201,19 @@ impl<'a> GetNewest<'a> {
         if self.series.refresh.is_some() {
             self.mode = Mode::Download;
         }
-        within(deadline, async {
+        within(&network, deadline, async {
             loop {
                 let found = self.series.find_list(route, self.mode).await?;
                 match self.read(&source, &found.list).await {
                     Ok((verdicts, cost)) => return Ok(Found { edition: Edition::new(&found), verdicts, cost }),
-                    Err(error) => restarts.pause_or_fail(error).await?,
+                    Err(error) => restarts.pause_or_fail(source.name_senders(error)).await?,
                 }
             }
         })
         .await
     }
 
-    async fn read(&mut self, source: &Source, list: &CachedList) -> Result<(Vec<Verdict>, Answers), Error> {
+    pub(super) async fn read(&mut self, source: &Source, list: &CachedList) -> Result<(Vec<Verdict>, Answers), Error> {
         let Some(manifest) = list.chosen.manifest.clone() else { return self.read_pairs(source, list).await };
         check_room_for_keys(self.keys.len(), self.exactly)?;
         let (keys, lookups) = (self.keys.clone(), self.exactly.map_or(0, u64::from));
@@ -213,6 +227,7 @@ impl<'a> GetNewest<'a> {
             keys.truncate(1);
         }
         let (buckets, cost) = get_from_parts(source, &list.round, keys, None, self.mode, &mut self.observe).await?;
+        let search = if cost.method() == Method::Download { search.in_download() } else { search };
         let verdicts = compute(move || search.verdicts(&buckets.iter().map(Vec::as_slice).collect::<Vec<_>>())).await?;
         Ok((verdicts.map_err(Error::of_list)?, cost))
     }

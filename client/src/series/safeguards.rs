@@ -26,6 +26,11 @@ impl Series {
 }
 
 impl Baseline {
+    /// Whether the series had a list in service.
+    pub const fn has_list(self) -> bool {
+        self.0.is_some()
+    }
+
     pub(super) fn of(rounds: &[Round]) -> Self {
         Self(in_service(rounds).map(|list| list.uid))
     }

@@ -37,13 +37,14 @@ pub enum ConnectionError {
 
 #[derive(Debug, Clone, Args)]
 struct Flags {
-    /// Client addresses of nodes; one reachable node is enough, the others are discovered
+    /// Client addresses of nodes; one reachable node is enough, the others are discovered. Readers can give a list's URL
+    /// instead, which is reached through any proxy in `HTTPS_PROXY`
     #[arg(
         long,
         global = true,
         env = "SILHOUETTECTL_ENDPOINTS",
         hide_env_values = true,
-        value_name = "HOST:PORT,..",
+        value_name = "HOST:PORT|URL,..",
         value_delimiter = ',',
         default_value = "127.0.0.1:7601",
         help_heading = HEADING

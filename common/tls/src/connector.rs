@@ -9,9 +9,9 @@ use std::{
 };
 
 use http::Uri;
-use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
+use hyper_util::rt::TokioIo;
 use rustls::{
-    AlertDescription, ClientConfig, Error, InvalidMessage, ServerConfig,
+    AlertDescription, ClientConfig, Error, InvalidMessage, PeerIncompatible, ServerConfig,
     pki_types::{CertificateDer, ServerName},
 };
 use tokio::{
@@ -23,7 +23,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, client, server};
 use tonic::transport::{Channel, Endpoint};
 use tower::Service;
 
-use crate::{Certificate, TlsError, credentials::EXPECTS_NODE};
+use crate::{Certificate, Dialer, TlsError, credentials::EXPECTS_NODE};
 
 /// How the next connection is made.
 #[derive(Debug, Clone)]
@@ -56,7 +56,7 @@ impl fmt::Debug for WriteCheck {
 pub struct Connector {
     settings: Settings,
     check: Option<NodeCheck>,
-    tcp: HttpConnector,
+    dialer: Dialer,
 }
 
 impl fmt::Debug for Connector {
@@ -68,9 +68,7 @@ impl fmt::Debug for Connector {
 impl Connector {
     /// Asks `settings` before each connection.
     pub fn new(settings: impl Fn() -> Result<Dialing, TlsError> + Send + Sync + 'static) -> Self {
-        let mut tcp = HttpConnector::new();
-        tcp.set_nodelay(true);
-        Self { settings: Arc::new(settings), check: None, tcp }
+        Self { settings: Arc::new(settings), check: None, dialer: Dialer::default() }
     }
 
     /// Calls `check` after each handshake, with the address and the certificates of the other end.
@@ -98,30 +96,20 @@ impl Service<Uri> for Connector {
     type Error = TlsError;
     type Future = Connecting;
 
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), TlsError>> {
-        self.tcp.poll_ready(context).map_err(|error| TlsError::Unreachable(error.to_string()))
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), TlsError>> {
+        Poll::Ready(Ok(()))
     }
 
     fn call(&mut self, uri: Uri) -> Connecting {
-        let Self { settings, check, tcp } = self.clone();
-        Box::pin(async move { connect(settings()?, check, tcp, uri).await.map(TokioIo::new) })
+        let Self { settings, check, dialer } = self.clone();
+        Box::pin(async move { connect(settings()?, check, dialer, uri).await.map(TokioIo::new) })
     }
 }
 
-async fn connect(
-    dialing: Dialing,
-    check: Option<NodeCheck>,
-    mut tcp: HttpConnector,
-    uri: Uri,
-) -> Result<Stream, TlsError> {
+async fn connect(dialing: Dialing, check: Option<NodeCheck>, dialer: Dialer, uri: Uri) -> Result<Stream, TlsError> {
     let address = uri.authority().map(ToString::to_string).unwrap_or_default();
-    let name = if let Some(name) = &dialing.server_name {
-        name.clone()
-    } else {
-        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        ServerName::try_from(host).map_err(|_| TlsError::Refused(format!("{address} is not a host name")))?
-    };
-    let stream = open(&mut tcp, uri.clone()).await?;
+    let name = dialing.server_name.clone().map_or_else(|| host_name(&uri), Ok)?;
+    let stream = open(&dialer, &address).await?;
     let secured = TlsConnector::from(Arc::clone(&dialing.config)).connect(name, buffered(stream)).await;
     match secured {
         Ok(mut stream) => {
@@ -133,21 +121,21 @@ async fn connect(
             check.0()?;
             Ok(Stream::Checked(Box::new(stream.into()), check))
         }
-        Err(error) if dialing.plaintext && answers_in_plaintext(&error) => open(&mut tcp, uri).await.map(Stream::Plain),
+        Err(error) if dialing.plaintext && answers_in_plaintext(&error) => {
+            open(&dialer, &address).await.map(Stream::Plain)
+        }
         Err(error) => Err(problem(&error, &address, &dialing)),
     }
 }
 
-async fn open(tcp: &mut HttpConnector, uri: Uri) -> Result<TcpStream, TlsError> {
-    let stream = tcp.call(uri).await.map_err(|error| {
-        // The innermost cause is the operating system's.
-        let mut cause: &dyn std::error::Error = &error;
-        while let Some(source) = cause.source() {
-            cause = source;
-        }
-        TlsError::Unreachable(cause.to_string())
-    })?;
-    Ok(stream.into_inner())
+/// The name that the certificate of the server at this URI must have.
+pub(crate) fn host_name(uri: &Uri) -> Result<ServerName<'static>, TlsError> {
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    ServerName::try_from(host.to_owned()).map_err(|_| TlsError::Refused(format!("{host} is not a host name")))
+}
+
+async fn open(dialer: &Dialer, address: &str) -> Result<TcpStream, TlsError> {
+    dialer.dial(address, None).await.map_err(|error| TlsError::Unreachable(error.to_string()))
 }
 
 /// A node sends its HTTP/2 settings as soon as it has accepted a caller. A proxy may wait for the caller to begin.
@@ -163,12 +151,12 @@ async fn wait_until_accepted(stream: &mut client::TlsStream<Buffered>) -> io::Re
     }
 }
 
-fn cause(error: &io::Error) -> Option<&Error> {
+pub(crate) fn cause(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
 
 /// Whether the other end began with something other than TLS: an HTTP/2 server sends its settings at once.
-fn answers_in_plaintext(error: &io::Error) -> bool {
+pub(crate) fn answers_in_plaintext(error: &io::Error) -> bool {
     matches!(cause(error), Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)))
 }
 
@@ -177,6 +165,7 @@ fn problem(error: &io::Error, address: &str, dialing: &Dialing) -> TlsError {
     let is_node =
         dialing.certificate.is_some() && dialing.config.alpn_protocols.iter().any(|protocol| protocol == EXPECTS_NODE);
     let own = if is_node { "this node's certificate" } else { "this client's certificate" };
+    let as_url = || format!("if it is a web address, readers can use https://{address}/");
     let sentence = match cause(error) {
         _ if answers_in_plaintext(error) && is_node => {
             format!("{address} does not speak TLS; start it with --tls-dir, or accept plaintext in access.yaml")
@@ -184,12 +173,17 @@ fn problem(error: &io::Error, address: &str, dialing: &Dialing) -> TlsError {
         _ if answers_in_plaintext(error) => {
             format!("{address} does not speak TLS; leave out `ca_certificate`, or start the node with --tls-dir")
         }
-        Some(Error::InvalidCertificate(rustls::CertificateError::Other(rustls::OtherError(problem)))) => {
-            problem.to_string()
+        Some(Error::AlertReceived(AlertDescription::NoApplicationProtocol)) => {
+            format!("it does not offer HTTP/2, which gRPC needs; {}", as_url())
         }
-        Some(Error::AlertReceived(alert)) => match own_problem(own, dialing.certificate.as_ref()) {
-            Some(problem) => problem,
-            None => match alert {
+        Some(
+            Error::AlertReceived(AlertDescription::ProtocolVersion)
+            | Error::PeerIncompatible(PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig),
+        ) => format!("it does not offer TLS 1.3; {}", as_url()),
+        Some(Error::AlertReceived(alert))
+            if dialing.certificate.is_some() && *alert != AlertDescription::HandshakeFailure =>
+        {
+            own_problem(own, dialing.certificate.as_ref()).unwrap_or_else(|| match alert {
                 AlertDescription::UnknownCA | AlertDescription::DecryptError => {
                     format!("the node does not trust the CA that issued {own}")
                 }
@@ -197,12 +191,23 @@ fn problem(error: &io::Error, address: &str, dialing: &Dialing) -> TlsError {
                     format!("the node says that {own} is not valid now; compare the clocks")
                 }
                 alert => format!("the node refused {own} ({alert:?})"),
-            },
-        },
-        Some(error) => format!("the connection cannot be secured: {error}"),
-        None => return TlsError::Unreachable(format!("the connection broke before it was secured: {error}")),
+            })
+        }
+        _ => return handshake_problem(error),
     };
     TlsError::Refused(sentence)
+}
+
+/// Why a handshake has failed, if this end's certificate is not the cause.
+pub(crate) fn handshake_problem(error: &io::Error) -> TlsError {
+    TlsError::Refused(match cause(error) {
+        Some(Error::InvalidCertificate(rustls::CertificateError::Other(rustls::OtherError(problem)))) => {
+            problem.to_string()
+        }
+        Some(Error::AlertReceived(alert)) => format!("the server refused the TLS handshake ({alert:?})"),
+        Some(error) => format!("the connection cannot be secured: {error}"),
+        None => return TlsError::Unreachable(format!("the connection broke before it was secured: {error}")),
+    })
 }
 
 /// Whether this end's certificate is outside its validity period, which is the most frequent reason to be refused.
@@ -213,7 +218,7 @@ fn own_problem(own: &str, certificate: Option<&Certificate>) -> Option<String> {
 /// What TLS reads from. By itself, rustls asks the system for at most 4 KiB at a time, and a query is several times as long.
 type Buffered = BufReader<TcpStream>;
 
-fn buffered(stream: TcpStream) -> Buffered {
+pub(crate) fn buffered<S: AsyncRead>(stream: S) -> BufReader<S> {
     /// Two full records.
     const BYTES: usize = 33 << 10;
     BufReader::with_capacity(BYTES, stream)

@@ -264,8 +264,7 @@ impl ClientFiles {
 
     /// Reads the files.
     pub fn read(&self) -> Result<Dialing, TlsError> {
-        let authorities = Authorities::read(&self.authorities.display().to_string(), &read(&self.authorities)?)?;
-        dialing(Arc::new(authorities), self.own.as_ref(), self.server_name.clone())
+        dialing(read_authorities(&self.authorities)?, self.own.as_ref(), self.server_name.clone())
     }
 
     /// Like [`Self::watched`], with the operating system's authorities in place of a file. These are read only once.
@@ -279,14 +278,14 @@ impl ClientFiles {
 }
 
 /// Calls `read` each time, and falls back on its last result.
-fn keeping_last(read: impl Fn() -> Result<Dialing, TlsError>) -> impl Fn() -> Result<Dialing, TlsError> {
-    let last = Mutex::new(None::<Dialing>);
+pub(crate) fn keeping_last<T: Clone>(read: impl Fn() -> Result<T, TlsError>) -> impl Fn() -> Result<T, TlsError> {
+    let last = Mutex::new(None::<T>);
     move || {
         let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
         match (read(), &*last) {
             (Err(_), Some(last)) => Ok(last.clone()),
             (Err(error), None) => Err(error),
-            (Ok(dialing), _) => Ok(last.insert(dialing).clone()),
+            (Ok(current), _) => Ok(last.insert(current).clone()),
         }
     }
 }
@@ -317,6 +316,10 @@ impl Dialing {
         let config = client_config(NodeVerifier { authorities, expected: Expected::Node(names.into()) }, None)?;
         Ok(Self { config, certificate: None, server_name: None, plaintext: false })
     }
+}
+
+pub(crate) fn read_authorities(path: &Path) -> Result<Arc<Authorities>, TlsError> {
+    Authorities::read(&path.display().to_string(), &read(path)?).map(Arc::new)
 }
 
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, TlsError> {

@@ -7,7 +7,8 @@
 //! ```
 //!
 //! # Invariants
-//! - Connections use TLS 1.3 and are never resumed: a resumed one would keep the rights of the first.
+//! - Connections use TLS 1.3 and are never resumed: a resumed one would keep the rights of the first. Only readers at
+//!   a URL also accept TLS 1.2, which is all that some gateways offer.
 //! - Clients check a node's host name; nodes check that the other end is a node of their own cluster.
 //! - A revocation covers everything below it: a revoked intermediate revokes all certificates that it has issued.
 //! - All cryptography comes from `aws-lc-rs`, which every configuration names itself: a program that links a second
@@ -22,6 +23,7 @@ mod certificate;
 mod chain;
 mod connector;
 mod credentials;
+mod dialer;
 mod identity;
 mod names;
 mod pem;
@@ -31,6 +33,7 @@ mod revocation;
 #[cfg(feature = "access-control")]
 mod token;
 mod verifier;
+mod web;
 
 #[cfg(test)]
 #[cfg(feature = "access-control")]
@@ -49,6 +52,7 @@ pub use certificate::{Certificate, Fingerprint, Life};
 pub use chain::Chain;
 pub use connector::{Connector, Dialing, Stream, WriteCheck, accept};
 pub use credentials::{ClientFiles, NodeCredentials, NodeFiles, OptionalFiles};
+pub use dialer::Dialer;
 pub use identity::{ClusterName, Grant, GrantWithShare, Identity, Rights, Role, parse_memory, series_pattern};
 pub use names::{NamePattern, NodeNames};
 #[cfg(feature = "access-control")]
@@ -61,6 +65,7 @@ use rustls::{
 };
 #[cfg(feature = "access-control")]
 pub use token::{Subject, TokenError, TokenKey, TokenKeys, VerifiedToken};
+pub use web::WebTls;
 
 /// Why a certificate, key or token cannot be used, or a connection cannot be secured.
 #[derive(Debug, thiserror::Error)]

@@ -5,8 +5,8 @@
 #   kubectl apply -f sidecar.yaml
 #   kubectl logs deployment/app -c agent
 #
-# For the list of another provider, change --endpoints. If your system trusts its certificate, replace --cacert with --system-ca,
-# and leave out the volume. docs/guides/agent.md continues from here.
+# For the list of another provider, put its URL into --endpoints, and leave out --cacert and the volume.
+# docs/guides/agent.md continues from here.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -76,6 +76,10 @@ spec:
       containers:
         - name: app
           image: your-application
+          env:
+            # With http_proxy set, the application would otherwise send its keys to that proxy. Add your own exceptions.
+            - {name: no_proxy, value: "127.0.0.1,localhost"}
+            - {name: NO_PROXY, value: "127.0.0.1,localhost"}
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

@@ -24,7 +24,8 @@ def connect(endpoints: str | Iterable[str] | None = None, **options: Unpack[Conn
     machine.
 
     Args:
-        endpoints: Client addresses of nodes, `host:port`, as a list or separated by commas.
+        endpoints: Client addresses of nodes, `host:port`, as a list or separated by commas. Readers can also give
+            a URL, such as `https://lists.example/`, which is reached through any proxy in `HTTPS_PROXY`.
         **options: `timeout` in seconds, and the files that secure the connection: `tls_dir`, or `ca_certificate` with
             `token_file` or with `certificate` and `key`. With `trust="majority"` and three or more endpoints, lookups
             believe only what a majority of these says alike.

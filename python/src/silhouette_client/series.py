@@ -173,13 +173,14 @@ def _lines(file: Iterable[Any]) -> list[Key]:
 class Series(_SeriesCalls):
     """A list that is replaced as a whole while clients read it; made by `Client.series`.
 
-    >>> from silhouette_client import connect
+    >>> from silhouette_client import SigningKey, connect
+    >>> key = SigningKey.generate()
     >>> with connect() as client:
-    ...     blocklist = client.series("blocklist")
-    ...     monday = blocklist.publish_keys(["phishing.example", "malware.example"])
-    ...     tuesday = blocklist.publish_keys(["malware.example"])
-    ...     "phishing.example" in blocklist, "malware.example" in blocklist
-    (False, True)
+    ...     published = client.series("scams").publish_hashed(["phishing.example"], keys="domain", sign_with=key)
+    ...     scams = client.series("scams", public_key=key.public_key)
+    ...     checked = scams.check(["https://phishing.example/login", "news.example"])
+    >>> [each.verdict for each in checked.results]
+    ['listed', 'unlisted']
     """
 
     def publish(self, pairs: Pairs, *, value_type: type[Value] | None = None, **options: Unpack[ListOptions]) -> Round:

@@ -112,6 +112,16 @@ impl Agent {
         fs::read_to_string(self.log.path()).context("cannot read the agent's log")
     }
 
+    /// Waits until the log has a line with all of these parts.
+    pub async fn logs(&self, parts: &[&str]) -> Result<()> {
+        eventually(&format!("the agent logs {parts:?}"), async || {
+            let log = self.log()?;
+            ensure!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{log}");
+            Ok(())
+        })
+        .await
+    }
+
     pub const fn process(&self) -> &Process {
         &self.process
     }

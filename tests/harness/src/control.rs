@@ -140,13 +140,18 @@ fn without_user_settings(command: &mut tokio::process::Command) -> &mut tokio::p
     command
 }
 
+/// Leaves out the line that any command prints if a busy machine delays an answer. tests/proxies checks that line.
+pub fn without_wait_notice(printed: &str) -> String {
+    printed.split_inclusive('\n').filter(|line| !line.starts_with("still waiting for ")).collect()
+}
+
 impl Outcome {
     /// The outcome of a program that has ended.
     pub fn of(output: &Output) -> Result<Self> {
         Ok(Self {
             code: output.status.code().context("silhouettectl was killed")?,
             stdout: String::from_utf8(output.stdout.clone()).context("its output is not text")?,
-            stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+            stderr: without_wait_notice(&String::from_utf8_lossy(&output.stderr)),
         })
     }
 

@@ -180,3 +180,8 @@ pub async fn reserve_of(node: &Node) -> Result<PathBuf> {
     })
     .await
 }
+
+/// Replaces `/etc/hosts` with this file. Call it only within [`isolated`].
+pub fn use_hosts_file(file: &Path) -> Result<()> {
+    run(Command::new("mount").arg("--bind").arg(file).arg("/etc/hosts"))
+}

@@ -12,6 +12,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 use regex::Regex;
+use silhouette_harness::control::without_wait_notice;
 use silhouette_harness::{binaries::binary, process::Process};
 use tempfile::TempDir;
 
@@ -105,7 +106,7 @@ fn check(scratch: &Scratch, number: usize, command: &Command) -> Result<()> {
         Some(status) => bail!("the command ended with {status}"),
         None => bail!("the command did not run, or did not end; the shell said: {}", scratch.shell_errors()),
     }
-    let (mut shown, mut printed) = (command.shown.clone(), scratch.output(number));
+    let (mut shown, mut printed) = (command.shown.clone(), without_wait_notice(&scratch.output(number)));
     if let Some(varies) = &command.varies {
         let varies = Regex::new(varies).context("the comment above the block is invalid")?;
         shown = masked(&shown.join("\n"), &varies).lines().map(str::to_owned).collect();

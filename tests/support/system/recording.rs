@@ -46,6 +46,11 @@ impl RecordingRelay {
         self.relay.endpoint().to_owned()
     }
 
+    /// Its address for gRPC-Web.
+    pub fn url(&self) -> String {
+        format!("http://{}/", self.relay.endpoint())
+    }
+
     /// Returns the calls in the order of their arrival, and forgets them.
     pub fn take_calls(&self) -> Vec<Call> {
         mem::take(&mut self.state.lock().calls)

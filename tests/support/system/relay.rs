@@ -23,6 +23,7 @@ use tonic::{
     server::NamedService,
     transport::{Channel, Server, server::TcpIncoming},
 };
+use tonic_web::GrpcWebLayer;
 
 /// What a relay does with calls. Methods have their short names, such as `GetShape`.
 ///
@@ -52,7 +53,7 @@ pub trait Interference: Send + 'static {
     }
 }
 
-/// A relay for the services `Rounds`, `Retrieval`, `Mirroring` and `Health`. It ends when it is dropped.
+/// A relay for the services `Rounds`, `Retrieval`, `Mirroring` and `Health`. It also takes gRPC-Web, and ends when it is dropped.
 #[derive(Debug)]
 pub struct Relay {
     endpoint: String,
@@ -66,6 +67,8 @@ impl Relay {
         let endpoint = listener.local_addr()?.to_string();
         let (node, interference): (_, Shared) = (wire::connect(node)?.channel, Arc::new(Mutex::new(interference)));
         let services = Server::builder()
+            .accept_http1(true)
+            .layer(GrpcWebLayer::new())
             .add_service(Forwarder::<0>(node.clone(), Arc::clone(&interference)))
             .add_service(Forwarder::<1>(node.clone(), Arc::clone(&interference)))
             .add_service(Forwarder::<2>(node.clone(), Arc::clone(&interference)))
@@ -116,6 +119,7 @@ impl<const SERVICE: usize> Service<http::Request<Body>> for Forwarder<SERVICE> {
             if Self::NAME == retrieval_server::SERVICE_NAME {
                 let body = request.body_mut().collect().await?.to_bytes();
                 interference.lock().observe(&method, &body);
+                *request.version_mut() = http::Version::HTTP_2;
                 *request.body_mut() = Body::new(Full::new(body));
             }
             let is_health_check = Self::NAME == HEALTH;

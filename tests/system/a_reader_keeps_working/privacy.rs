@@ -6,11 +6,12 @@
 use std::fmt::Debug;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::json;
 use silhouette_client::{
-    Method, Series,
+    Method, Mode, Series,
     lists::{Allowlist, KeyKind, Verdict},
 };
-use silhouette_harness::{Agent, agent, waiting::eventually};
+use silhouette_harness::{Agent, SlowLink, agent, probe, waiting::eventually};
 use silhouette_tests::system::recording::{Call, RecordingRelay};
 
 use super::{ENTRIES, Provider, SERIES, checks_per_download, client_of, hash};
@@ -86,18 +87,20 @@ fn has_call(trace: &Trace, method: &str) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_key_gets_its_own_verdict_from_the_same_requests() -> Result<()> {
     let provider = Provider::start().await?;
-    let [first, ..] = is_same_for_all_keys(async |key| {
-        let relay = RecordingRelay::to(provider.node()).await?;
-        let series = provider.querying_reader(client_of([relay.endpoint()]))?;
-        let calls_for = async |keys: &[Key]| check(&series, keys).await.map(|_| trace(&relay.take_calls()));
-        Ok([
-            calls_for(&[key]).await?,
-            calls_for(&[key, key]).await?,
-            calls_for(&[Key::Listed, key, Key::Unlisted]).await?,
-        ])
-    })
-    .await?;
-    ensure!(["GetShape", "GetHint", "Query"].iter().all(|method| has_call(&first, method)), "{first:?}");
+    for endpoint_of in [RecordingRelay::endpoint, RecordingRelay::url] {
+        let [first, ..] = is_same_for_all_keys(async |key| {
+            let relay = RecordingRelay::to(provider.node()).await?;
+            let series = provider.querying_reader(client_of([endpoint_of(&relay)]))?;
+            let calls_for = async |keys: &[Key]| check(&series, keys).await.map(|_| trace(&relay.take_calls()));
+            Ok([
+                calls_for(&[key]).await?,
+                calls_for(&[key, key]).await?,
+                calls_for(&[Key::Listed, key, Key::Unlisted]).await?,
+            ])
+        })
+        .await?;
+        ensure!(["GetShape", "GetHint", "Query"].iter().all(|method| has_call(&first, method)), "{first:?}");
+    }
     provider.passed();
     Ok(())
 }
@@ -195,6 +198,70 @@ async fn after_a_silent_server_the_next_one_gets_the_same_bytes_for_all_keys() -
         Ok(calls.map(|calls| trace(&calls)))
     })
     .await?;
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn at_a_url_the_bytes_on_the_wire_are_as_many_for_all_keys() -> Result<()> {
+    let provider = Provider::start().await?;
+    let relay = RecordingRelay::to(provider.node()).await?;
+    let link = SlowLink::new(SlowLink::UNLIMITED);
+    let url = format!("http://{}/", link.to(relay.endpoint()).await?);
+    for mode in [Mode::Pir, Mode::Download] {
+        is_same_for_all_keys(async |key| {
+            let before = link.bytes_sent();
+            check(&provider.reader(client_of([url.clone()]))?.mode(mode), &[key]).await?;
+            Ok(link.bytes_sent() - before)
+        })
+        .await?;
+    }
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn at_a_url_an_overdue_query_is_repeated_with_the_same_bytes() -> Result<()> {
+    let provider = Provider::start().await?;
+    let relay = RecordingRelay::to(provider.node()).await?;
+    let series = provider.querying_reader(client_of([relay.url()]))?;
+    relay.hold("Query");
+    let release_after_a_repetition = async { relay.has_received(2, "Query").await.map(|()| relay.release()) };
+    // Further answers refill the budget, in case a busy machine has used it up.
+    let earn_budget = async {
+        while relay.count("Query") < 2 {
+            series.newest().await?;
+        }
+        Ok(())
+    };
+    tokio::try_join!(check(&series, &[Key::Listed]), release_after_a_repetition, earn_budget)?;
+    let mut queries = relay.take_calls();
+    queries.retain(|call| call.method == "Query");
+    queries.dedup();
+    ensure!(queries.len() == 1, "the repetition has other bytes");
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_hides_the_number_of_keys_with_exactly() -> Result<()> {
+    let provider = Provider::start().await?;
+    let relay = RecordingRelay::to(provider.node()).await?;
+    let flags = [SERIES, "--public-key", &provider.key.public_key().to_string(), "--refresh=1h", "--deadline=20s"];
+    let agent = Agent::start(&[relay.url()], &flags).await?;
+    agent.ready().await?;
+    let calls = is_same_for_all_keys(async |key| {
+        relay.take_calls();
+        let body = json!({ "keys": vec![key.text(); key as usize], "exactly": 3 }).to_string();
+        let head = format!("POST /v1/lists/{SERIES}/check HTTP/1.1\r\nHost: localhost\r\nConnection: close");
+        let request =
+            format!("{head}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        let response = probe::exchange(agent.address(), &request).await?;
+        ensure!(response.is_ok(), "{}", response.body);
+        Ok(trace(&relay.take_calls()))
+    })
+    .await?;
+    ensure!(has_call(&calls, "Query"), "{calls:?}");
     provider.passed();
     Ok(())
 }

@@ -101,6 +101,22 @@ async fn a_paused_mirror_behind_a_load_balancer_costs_no_lookup() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_reader_keeps_reconnecting_if_a_load_balancer_chooses_the_paused_mirror_again_and_again() -> Result<()> {
+    /// Each check has two answers, and ten answers earn a new connection.
+    const CHECKS_FOR_FULL_BUDGET: usize = 50;
+    let provider = Provider::start().await?;
+    let mut mirror = provider.mirrors(1).await?.remove(0);
+    let turns = [vec![mirror.addresses().client; 5], vec![provider.node().addresses().client]].concat();
+    let balancer = Balancer::to(turns).await?;
+    let series = provider.querying_reader(client_of([balancer.address.clone()]))?;
+    all_succeed(&series, CHECKS_FOR_FULL_BUDGET, Leader::Alive).await?;
+    mirror.process()?.pause()?;
+    check(&series).await?;
+    provider.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_download_moves_on_if_its_server_falls_silent_halfway() -> Result<()> {
     const DOWNLOAD_SECONDS: u64 = 2;
     let provider = Provider::start().await?;

@@ -14,7 +14,8 @@ async fn a_list_of_keys_is_published_replaced_taken_back_and_deleted() -> Result
         async || Ok::<_, anyhow::Error>(control.run(&["series", "get", "blocklist", "a.test", "b.test"]).await?.stdout);
     let first = control.run_with_input(&PUBLISH, "a.test\r\nc.test\r\na.test\r\n").await?;
     ensure!(first.stdout == "series/blocklist published as blocklist/1\n", "{first:?}");
-    ensure!(first.stderr == "standard input: 2 keys, and 1 repeat that was dropped\n", "{first:?}");
+    let steps = "standard input: 2 keys, and 1 repeat that was dropped\ncreated series blocklist, which had no list\n";
+    ensure!(first.stderr == steps, "{first:?}");
     let monday = "KEY      ROUND         VALUE\na.test   blocklist/1   present\nb.test   blocklist/1   <none>\n";
     ensure!(get().await? == monday);
 

@@ -47,7 +47,7 @@ async fn a_refusal_names_the_flags_that_read_the_file() -> Result<()> {
 async fn an_error_page_is_refused_unless_a_format_is_given_and_a_halved_list_causes_a_warning() -> Result<()> {
     let publisher = Publisher::new().await?;
     let whole = publisher.publish(&domains(0..4_000), "").await?;
-    ensure!(whole.stderr == "standard input: 4000 keys\n", "{whole:?}");
+    ensure!(whole.stderr == "standard input: 4000 keys\ncreated series list, which had no list\n", "{whole:?}");
     refused(&publisher.publish(ERROR_PAGE, "").await?, 2, &["HTML", "--format"])?;
     ensure!(publisher.get("roundId", "s3999.example").await? == json!(["list/1"]));
 

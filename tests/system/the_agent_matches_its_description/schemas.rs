@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use regex::Regex;
 use serde_json::Value;
 
 /// A description. Its parts are named by JSON pointers.
@@ -113,6 +114,7 @@ impl Description {
                     Some("object") => value.is_object(),
                     Some("array") => value.is_array(),
                     Some("string") => value.is_string(),
+                    Some("integer") => value.is_u64(),
                     Some("boolean") => value.is_boolean(),
                     _ => bail!("{here} is an unknown type"),
                 },
@@ -121,15 +123,21 @@ impl Description {
                     items(rule).any(|allowed| allowed == value)
                 }
                 "required" => items(rule).all(|name| name.as_str().is_some_and(|name| value.get(name).is_some())),
+                // Even where later versions may add fields, this one must send only those that are described.
                 "additionalProperties" => members(value).all(|(name, _)| schema["properties"].get(name).is_some()),
                 "properties" => {
                     for (name, field) in members(value).filter(|(name, _)| rule.get(name).is_some()) {
                         self.seen.insert(below(&here, name));
                         self.check(&below(&here, name), field)?;
                     }
-                    schema["additionalProperties"] == false
+                    // Generated clients would refuse a new field of a response otherwise.
+                    schema["additionalProperties"] == !(pointer.contains("/CheckRequest") || pointer.contains("/Bytes"))
                 }
                 "items" => items(value).try_for_each(|item| self.check(&here, item)).map(|()| true)?,
+                "maximum" => value.as_u64() <= rule.as_u64(),
+                "pattern" => {
+                    Regex::new(rule.as_str().unwrap_or_default())?.is_match(value.as_str().unwrap_or_default())
+                }
                 "maxItems" => rule.as_u64().is_some_and(|most| items(value).count() as u64 <= most),
                 "oneOf" => {
                     let fits = |index: &usize| self.check(&format!("{here}/{index}"), value).is_ok();

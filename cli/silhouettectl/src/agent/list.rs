@@ -1,6 +1,9 @@
 //! A series that the agent serves: checks its keys, and watches whether it is ready.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, SystemTime},
+};
 
 use humantime::format_rfc3339_seconds;
 use parking_lot::Mutex;
@@ -11,7 +14,10 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use super::{check::MAX_KEYS, error::ApiError};
+use super::{
+    check::{Check, MAX_KEYS},
+    error::ApiError,
+};
 
 /// How many keys of one series are checked at a time, which bounds the memory of their queries. Further checks wait.
 const KEYS_IN_FLIGHT: usize = 2 * MAX_KEYS;
@@ -51,10 +57,11 @@ pub(super) struct ServedList {
     client: Client,
     series: Series,
     source: Source,
+    deadline: Duration,
     keys_in_flight: Semaphore,
     status: Mutex<Status>,
-    /// When a check last failed, until the log has reported the recovery.
-    last_failure: Mutex<Option<Instant>>,
+    /// When a check last failed for each reason, until the log has reported the recovery.
+    last_failures: Mutex<BTreeMap<String, Instant>>,
 }
 
 impl ServedList {
@@ -74,9 +81,10 @@ impl ServedList {
                 Source::Copy(refresh) => series.refresh(refresh),
             },
             source,
+            deadline,
             keys_in_flight: Semaphore::new(KEYS_IN_FLIGHT),
             status: Mutex::new(Status { edition: None, problem: Some(starting) }),
-            last_failure: Mutex::new(None),
+            last_failures: Mutex::default(),
         })
     }
 
@@ -85,11 +93,20 @@ impl ServedList {
     }
 
     /// Checks at most [`MAX_KEYS`] keys, and gives up at `until`.
-    pub(super) async fn check(&self, keys: Vec<Vec<u8>>, until: Instant) -> Result<CheckedKeys, ApiError> {
-        let turn = self.keys_in_flight.acquire_many(keys.len().max(LEAST_KEYS) as u32);
+    pub(super) async fn check(&self, Check { keys, exactly }: Check, until: Instant) -> Result<CheckedKeys, ApiError> {
+        let lookups = exactly.unwrap_or(keys.len() as u32);
+        let turn = self.keys_in_flight.acquire_many(lookups.max(LEAST_KEYS as u32));
         let outcome = if let Ok(_turn) = timeout_at(until, turn).await {
             let series = self.series.clone().deadline(until.saturating_duration_since(Instant::now()));
-            series.check(keys).await.map_err(|error| self.explain(&error))
+            series.check(keys).exactly(lookups).await.map_err(|mut error| {
+                // The lookup had only the time that was left after its turn.
+                if let Error::TimedOut { after, .. } = &mut error
+                    && Instant::now() >= until
+                {
+                    *after = self.deadline;
+                }
+                self.explain(&error)
+            })
         } else {
             let message = "earlier checks did not finish in time; send fewer, or raise --deadline";
             Err(ApiError::unavailable(Reason::Busy.as_str(), message))
@@ -98,14 +115,15 @@ impl ServedList {
         outcome
     }
 
-    /// Logs when checks begin to fail, and when they have stopped failing.
+    /// Logs when checks begin to fail for a reason, and when they have stopped failing.
     fn log_failures(&self, error: Option<&ApiError>) {
-        let (series, mut last_failure) = (self.name(), self.last_failure.lock());
+        let (series, mut last_failures) = (self.name(), self.last_failures.lock());
         if let Some(ApiError { reason, message, .. }) = error {
-            if last_failure.replace(Instant::now()).is_none() {
+            if last_failures.insert(reason.clone(), Instant::now()).is_none() {
                 tracing::warn!(series, reason, "checks are failing: {message}");
             }
-        } else if last_failure.take_if(|time| time.elapsed() >= RECOVERY).is_some() {
+        } else if last_failures.values().max().is_some_and(|time| time.elapsed() >= RECOVERY) {
+            last_failures.clear();
             tracing::info!(series, "checks succeed again");
         }
     }
@@ -137,18 +155,11 @@ impl ServedList {
         }
     }
 
-    /// Finds the current list. A new one gets a query without a key, which loads its hint and shows that queries work.
+    /// Finds the current list. If it is queried, each server gets a query without a key, which also loads the hint.
     async fn probe(&self) -> Result<Edition, Error> {
-        let edition = self.series.newest().await?;
-        let is_known =
-            self.status.lock().edition.as_ref().is_some_and(|known| known.shape.uid() == edition.shape.uid());
-        if is_known || self.source != Source::Queries {
-            return Ok(edition);
-        }
-        match self.series.check(Vec::<Vec<u8>>::new()).exactly(1).await {
-            // Whether an answer decrypts must not decide when the next request is sent.
-            Ok(_) | Err(Error::Inconsistent { .. }) => Ok(edition),
-            Err(error) => Err(error),
+        match self.source {
+            Source::Queries => self.series.probe_servers().await,
+            Source::Copy(_) => self.series.newest().await,
         }
     }
 
@@ -181,7 +192,9 @@ impl ServedList {
     /// The client's error, with advice for whoever runs the agent.
     fn explain(&self, error: &Error) -> ApiError {
         let message = with_flag_names(&error.to_string());
-        let advice = error.known_reason().and_then(|reason| advice(reason, self.source));
+        // An error about a proxy or gateway has more specific advice of its own.
+        let has_advice = message.contains(';') && !matches!(error, Error::Refused(_) | Error::Precondition { .. });
+        let advice = error.known_reason().and_then(|reason| advice(reason, self.source)).filter(|_| !has_advice);
         let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
         ApiError::unavailable(error.reason(), message + &advice)
     }

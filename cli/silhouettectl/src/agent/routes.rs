@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use humantime::format_rfc3339_seconds;
 use hyper::{
-    HeaderMap, Request, StatusCode,
+    HeaderMap, Method, Request, StatusCode,
     body::Incoming,
     header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, HOST, HeaderValue, ORIGIN},
     http::uri::Authority,
@@ -16,11 +16,12 @@ use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
-    check::{Answer, read_keys},
+    check::{Check, read_check},
     error::{ApiError, Mistake},
     list::ServedList,
     metrics::{Metrics, OPEN_METRICS},
 };
+use crate::verdicts::Answer;
 
 /// The longest body, in bytes: a kilobyte for each of the most keys.
 const MAX_BODY_BYTES: usize = 1 << 20;
@@ -141,7 +142,9 @@ impl Routes {
         let body = timeout_at(until, read_body(body)).await;
         refuse_web_pages(port, &head.headers)?;
         let (route, series) = find_route(port, head.uri.path())?;
-        if head.method != route.method() {
+        // Hyper leaves the body out of the response to HEAD.
+        let method = if head.method == Method::HEAD { Method::GET } else { head.method };
+        if method != route.method() {
             let mut response = self.failure(&Mistake::WrongMethod.with(format!("use {}", route.method())));
             response.headers_mut().insert(ALLOW, HeaderValue::from_static(route.method()));
             return Ok(response);
@@ -151,7 +154,7 @@ impl Routes {
                 let list = self.find_list(series)?;
                 require_json(&head.headers)?;
                 let body = body.map_err(|_| Mistake::SlowBody.with("the body did not arrive within --deadline"))??;
-                self.check(list, read_keys(&body)?, until).await?
+                self.check(list, read_check(&body)?, until).await?
             }
             Route::Readiness => self.readiness(),
             Route::Liveness => respond(StatusCode::OK, "text/plain", "ok\n"),
@@ -172,9 +175,9 @@ impl Routes {
         })
     }
 
-    async fn check(&self, list: &ServedList, keys: Vec<Vec<u8>>, until: Instant) -> Result<Response, ApiError> {
+    async fn check(&self, list: &ServedList, check: Check, until: Instant) -> Result<Response, ApiError> {
         let checked =
-            list.check(keys, until).await.inspect_err(|error| self.metrics.count_failure(list.name(), error))?;
+            list.check(check, until).await.inspect_err(|error| self.metrics.count_failure(list.name(), error))?;
         self.metrics.count_answer(list.name(), checked.edition.possibly_old);
         Ok(respond_with_json(StatusCode::OK, &Answer::from(checked)))
     }

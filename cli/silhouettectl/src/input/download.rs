@@ -3,7 +3,6 @@
 //! Redirects are followed here, because reqwest would send headers that it does not know to any origin.
 
 mod body;
-mod retry_after;
 
 use std::{
     error::Error as _,
@@ -203,7 +202,7 @@ async fn request(
             (status, Some(location)) if status.is_redirection() => location,
             (status, _) => {
                 let is_busy = status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error();
-                return Err(match retry_after::pause(response.headers(), SystemTime::now()) {
+                return Err(match silhouette_client::retry_after(response.headers(), SystemTime::now()) {
                     Some(pause) if is_busy => DownloadError::RetryAfter { status, pause },
                     _ => DownloadError::Status { status, redirect },
                 });

@@ -4,15 +4,28 @@ use silhouette_client::lists::{Columns, KeyKind, read_key_column, wrong_column_w
 use silhouette_text::decode;
 
 use super::{Format, InputError, KeysToFind, Layout, Source, problem::key_warnings};
+use crate::value_type::ValueType;
 
 impl Source {
-    /// Finds the keys in one column of a table. `kind` is that of the hashed list in which they are looked up.
-    pub(crate) fn key_column(
+    /// Finds the keys to look up in a series, in a column if one is selected.
+    pub(crate) fn keys_for_series(
         &self,
         content: &[u8],
-        column: &Columns,
+        layout: Layout,
+        column: Option<&Columns>,
+        value_type: ValueType,
         kind: Option<KeyKind>,
     ) -> Result<KeysToFind, InputError> {
+        if let Some(column) = column {
+            return self.key_column(content, column, kind);
+        }
+        let mut listed = self.list(content, layout, value_type, kind)?;
+        listed.warnings.extend(self.wrong_column_warning(content, layout, kind, &listed.keys));
+        Ok(listed)
+    }
+
+    /// Finds the keys in one column of a table. `kind` is that of the hashed list in which they are looked up.
+    fn key_column(&self, content: &[u8], column: &Columns, kind: Option<KeyKind>) -> Result<KeysToFind, InputError> {
         let (source_name, kind) = (|| self.to_string(), kind.unwrap_or(KeyKind::Text));
         let text =
             decode(content).map_err(|cause| InputError::NotText { source_name: source_name(), cause, advice: "" })?;

@@ -85,7 +85,7 @@ impl Get {
         let content = reading.read_file(session).await?;
         // Mistakes are reported without waiting for a node.
         reading.keys_in(&content, reading.value_type.unwrap_or_default(), None)?;
-        let client = session.client()?;
+        let client = session.reader()?;
         let shape = client.shape(self.id.as_str()).await?;
         let value_type = ValueType::choose(reading.value_type, shape.value_type())?;
         let expected = reading.expected(value_type)?;

@@ -32,7 +32,8 @@ Examples:
     after_help = "\
 In a list that was published with --keys, a key may be spelt as people type it,
 and MATCH is the entry that was found. A key that is not valid for the list's
-kind is an error. A hash of another length than the list's gets a warning."
+kind is an error. A hash of another length than the list's gets a warning.
+`series check` gives each key its own verdict instead."
 )]
 pub(crate) struct Get {
     /// Name of the series
@@ -57,7 +58,7 @@ impl Get {
         if self.column.is_none() {
             reading.keys_in(&content, reading.value_type.unwrap_or_default(), None)?;
         }
-        let client = session.client()?;
+        let client = session.reader()?;
         let mut series = client.series(&self.name);
         if !public_keys.is_empty() {
             series = series.verified_by(public_keys)?;
@@ -96,12 +97,7 @@ impl Get {
     /// Finds the keys in the content of `--from`.
     fn keys_in(&self, content: &[u8], value_type: ValueType, kind: Option<KeyKind>) -> Result<KeysToFind, Failure> {
         let Some(source) = &self.reading.from else { return Ok(KeysToFind::default()) };
-        if let Some(column) = &self.column {
-            return Ok(source.key_column(content, column, kind)?);
-        }
-        let mut listed = self.reading.keys_in(content, value_type, kind)?;
-        listed.warnings.extend(source.wrong_column_warning(content, self.reading.layout, kind, &listed.keys));
-        Ok(listed)
+        Ok(source.keys_for_series(content, self.reading.layout, self.column.as_ref(), value_type, kind)?)
     }
 
     /// If the error is about an invalid key, names the place of that key, but never the key. `lines` are those of `--from`.
@@ -118,7 +114,7 @@ impl Get {
 }
 
 /// Whether a hashed list was verified, and when it was signed; `None` for other lists.
-fn verification(edition: &Edition) -> Option<String> {
+pub(super) fn verification(edition: &Edition) -> Option<String> {
     let round = &edition.round_id;
     Some(match &edition.hashed.as_ref()?.signature {
         Some(signature) if edition.verified => format!("{round} is verified: {}", validity(signature)),

@@ -215,7 +215,7 @@ impl Publish {
         let published = published.await?;
         drop(bar);
         session.terminal.warn(&client.take_warnings());
-        self.show_published(session, &published, None)
+        self.show_published(session, &published, baseline, None)
     }
 
     fn show_plan(
@@ -239,8 +239,13 @@ impl Publish {
         &self,
         session: &Session,
         published: &PublishedList,
+        baseline: Baseline,
         summary: Option<SummaryDocument>,
     ) -> Result<Exit, Failure> {
+        // A mistyped name would otherwise look like a replaced list.
+        if !baseline.has_list() {
+            session.terminal.report_step(format_args!("created series {}, which had no list", self.name));
+        }
         let deleted: Vec<_> = published.deleted.iter().map(String::as_str).collect();
         if !deleted.is_empty() {
             session.terminal.report_step(format_args!("deleted {}", deleted.join(", ")));

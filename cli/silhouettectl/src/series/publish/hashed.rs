@@ -126,7 +126,7 @@ impl Publish {
                 session.terminal.report_step(validity(signature));
             }
         }
-        self.show_published(session, &published, Some(summary))
+        self.show_published(session, &published, baseline, Some(summary))
     }
 
     /// Refuses the flags that apply only to lists without `--keys`, and names what replaces each.

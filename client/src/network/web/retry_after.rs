@@ -2,11 +2,11 @@
 
 use std::time::{Duration, SystemTime};
 
+use http::header::{DATE, HeaderMap, RETRY_AFTER};
 use httpdate::parse_http_date;
-use reqwest::header::{DATE, HeaderMap, RETRY_AFTER};
 
 /// The pause that `Retry-After` asks for, in whole seconds and at least one. `None` if the header is missing or invalid.
-pub(super) fn pause(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
+pub fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
     let header = |name| headers.get(name)?.to_str().ok().map(str::trim);
     let text = header(RETRY_AFTER)?;
     let seconds = match parse_http_date(text) {
@@ -23,14 +23,14 @@ pub(super) fn pause(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
 
 #[cfg(test)]
 mod tests {
-    use reqwest::header::HeaderValue;
+    use http::HeaderValue;
 
     use super::*;
 
     #[test]
     fn a_pause_is_given_in_seconds_or_as_a_date_by_the_servers_clock() {
         let now = parse_http_date("Fri, 01 Jan 2027 12:00:00 GMT").expect("a date");
-        for (retry_after, date, seconds) in [
+        for (value, date, seconds) in [
             ("120", "", Some(120)),
             ("0", "", Some(1)),
             ("1.5", "", Some(2)),
@@ -44,9 +44,9 @@ mod tests {
             ("NaN", "", None),
             ("soon", "", None),
         ] {
-            let headers = [(RETRY_AFTER, retry_after), (DATE, date)];
+            let headers = [(RETRY_AFTER, value), (DATE, date)];
             let headers = headers.into_iter().map(|(name, text)| (name, HeaderValue::from_static(text))).collect();
-            assert_eq!(pause(&headers, now), seconds.map(Duration::from_secs), "{retry_after}");
+            assert_eq!(retry_after(&headers, now), seconds.map(Duration::from_secs), "{value}");
         }
     }
 }

@@ -1,0 +1,107 @@
+//! Records what arrives on a connection. On a slow link, a single message or frame can take many seconds.
+
+use std::{
+    io,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use hyper_util::{
+    client::legacy::connect::{Connected, Connection},
+    rt::TokioIo,
+};
+use parking_lot::Mutex;
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    time::Instant,
+};
+
+/// A connection with or without TLS, possibly through a tunnel.
+pub(super) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> ByteStream for S {}
+
+/// What has arrived, including frames that belong to no call.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Received {
+    pub(super) bytes: u64,
+    pub(super) at: Instant,
+    /// Whether the server began with a short frame of HTTP/2, as gRPC servers do.
+    pub(super) is_http2: bool,
+}
+
+/// Shared by the streams of one link.
+#[derive(Debug, Clone)]
+pub(super) struct Meter(Arc<Mutex<Received>>);
+
+impl Meter {
+    pub(super) fn new() -> Self {
+        Self(Arc::new(Mutex::new(Received { bytes: 0, at: Instant::now(), is_http2: false })))
+    }
+
+    pub(super) fn read(&self) -> Received {
+        *self.0.lock()
+    }
+
+    pub(super) fn attach(&self, stream: impl ByteStream) -> TokioIo<Metered> {
+        TokioIo::new(Metered { stream: Box::new(stream), meter: self.clone(), ends_at_proxy: false })
+    }
+}
+
+/// A stream that reports to a [`Meter`].
+pub(super) struct Metered {
+    stream: Box<dyn ByteStream>,
+    meter: Meter,
+    /// Whether a forward proxy reads the requests, which must then have whole URLs.
+    pub(super) ends_at_proxy: bool,
+}
+
+impl Connection for Metered {
+    fn connected(&self) -> Connected {
+        Connected::new().proxy(self.ends_at_proxy)
+    }
+}
+
+impl AsyncRead for Metered {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        let outcome = Pin::new(&mut self.stream).poll_read(context, buffer);
+        if let arrived @ [first, ..] = &buffer.filled()[before..] {
+            let mut received = self.meter.0.lock();
+            let is_http2 = received.is_http2 || (received.bytes == 0 && *first == 0);
+            *received = Received { bytes: received.bytes + arrived.len() as u64, at: Instant::now(), is_http2 };
+        }
+        outcome
+    }
+}
+
+impl AsyncWrite for Metered {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(context, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}

@@ -1,0 +1,91 @@
+//! `series check` gives each key its own verdict, also at a URL, and its exit code tells a listed key from a failure.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use silhouette_client::{Client, Reason, lists::SigningKey};
+use silhouette_harness::{
+    addresses::{free_port, own_host},
+    cluster::Cluster,
+    configuration::Configuration,
+    control::Control,
+    probe,
+};
+
+use crate::the_agent_checks_keys::{Provider, domains};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_exit_code_tells_listed_unlisted_and_invalid_keys_from_failures() -> Result<()> {
+    let provider = Provider::start().await?;
+    let [right, wrong] = [&provider.key, &SigningKey::generate()?].map(|key| key.public_key().to_string());
+    for (arguments, key, code, verdicts) in [
+        (&["blocklist", "news.example"][..], &right, 0, &["unlisted"][..]),
+        (&["blocklist", "#top", "https://www.bare.example/"], &right, 8, &["invalid", "listed"]),
+        (&["blocklist", "news.example", "#top"], &right, 9, &["unlisted", "invalid"]),
+        (&["blocklist", "bare.example"], &wrong, 1, &[]),
+        (&["blocklost", "bare.example"], &right, 1, &[]),
+        (&["blocklist", "a.example", "b.example", "--lookups=1"], &right, 2, &[]),
+    ] {
+        let outcome =
+            provider.cluster.control().run(&[&["series", "check", "--public-key", key], arguments].concat()).await?;
+        let printed: Vec<_> = outcome.stdout.lines().skip(1).filter_map(|line| line.split(' ').next()).collect();
+        ensure!(outcome.code == code && printed == verdicts, "{arguments:?}: {outcome:?}");
+    }
+    provider.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bad_lines_of_a_file_do_not_hide_the_other_verdicts() -> Result<()> {
+    let provider = Provider::start().await?;
+    let key = provider.key.public_key().to_string();
+    let arguments = ["series", "check", "blocklist", "news.example", "--from=-", "--public-key", &key, "-o", "json"];
+    let input = "not a name\r\n\tbare.example\r\n\r\nwww.phishing.example\r\n";
+    let outcome = provider.cluster.control().run_with_input(&arguments, input).await?;
+    let results = json!([
+        { "key": "news.example", "verdict": "unlisted" },
+        { "key": "not a name", "line": 1, "verdict": "invalid", "problem": "the key is not a valid host name, IP address or URL" },
+        { "key": null, "line": 2, "verdict": "invalid", "problem": "standard input, line 2, column 1: the key is empty" },
+        { "key": "www.phishing.example", "line": 4, "verdict": "listed", "matched": "phishing.example", "value": "list-1" },
+    ]);
+    let expected = json!({ "roundId": "blocklist/1", "possiblyOld": false, "results": results });
+    assert_eq!((outcome.code, serde_json::from_str::<Value>(&outcome.stdout)?), (8, expected));
+
+    let table = provider.cluster.control().run_with_input(&arguments, "0.0.0.0\tphishing.example\n").await?;
+    ensure!(table.code == 2 && table.stdout.is_empty() && table.stderr.contains("--column 2"), "{table:?}");
+    provider.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_web_address_without_origins_serves_lookups_of_programs_and_nothing_else() -> Result<()> {
+    let address = free_port(own_host())?;
+    let configuration = Configuration::short_times().set("web.addr", json!(address));
+    let cluster = Cluster::of(1, configuration.set("retrieval.public_downloads", json!(["blocklist"]))).await?;
+    let provider = Provider { cluster, key: SigningKey::generate()? };
+    provider.publish("blocklist", domains(1)?).await?;
+    let (url, key) = (format!("http://{address}"), provider.key.public_key().to_string());
+    let control = Control::new(vec![url.clone()]);
+    for mode in ["--mode=pir", "--mode=download"] {
+        let outcome =
+            control.run(&["series", "check", "blocklist", "bare.example", "--public-key", &key, mode]).await?;
+        ensure!(outcome.code == 8, "{mode}: {outcome:?}");
+    }
+    let from_page = "GET / HTTP/1.1\r\nHost: localhost\r\nOrigin: https://app.example\r\nConnection: close\r\n\r\n";
+    assert_eq!(probe::exchange(address, from_page).await?.status, 403);
+
+    // The file does not exist, so the refusal must come before it is read.
+    for arguments in [&["series", "publish", "blocklist", "--keys=domain", "--from=absent"][..], &["cluster", "status"]]
+    {
+        let outcome = control.run(arguments).await?;
+        ensure!(outcome.code == 2 && outcome.stderr.contains("a URL serves only"), "{outcome:?}");
+    }
+    let listing = Client::builder().endpoint(&url).build()?.list_series().await;
+    ensure!(listing.is_err_and(|error| error.known_reason() == Some(Reason::InvalidArgument)));
+    // Endpoints take turns, so one of these calls comes to the URL first.
+    let with_node = provider.cluster.client_builder().endpoint(url).build()?;
+    for _ in 0..2 {
+        ensure!(with_node.list_series().await?.contains_key("blocklist"));
+    }
+    provider.cluster.passed();
+    Ok(())
+}

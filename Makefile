@@ -197,7 +197,7 @@ lint: setup python-environment linters ## Check format, lints, types, scripts, w
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt --manifest-path bench/kernels/Cargo.toml --check
 	cd python && $(VENV)/bin/ruff format --check && $(VENV)/bin/ruff check && $(VENV)/bin/mypy
-	$(VENV)/bin/ruff format --check $(PYTHON_TOOLS) && $(VENV)/bin/ruff check $(PYTHON_TOOLS)
+	$(VENV)/bin/ruff format --check $(PYTHON_TOOLS) tests/proxies && $(VENV)/bin/ruff check $(PYTHON_TOOLS) tests/proxies
 	$(VENV)/bin/mypy --strict --exclude /test_ $(PYTHON_TOOLS)
 	$(LINTERS)/shellcheck --external-sources --source-path=SCRIPTDIR:kind:tools $(SCRIPTS)
 	@tools/setup.sh go

@@ -5,7 +5,7 @@
 
 SOAK_REPEATED := histories durability simulators properties
 SOAK_ONCE := power interleavings year statistics sanitize kernels
-SOAK_OPTIONAL := sizes released-0.1 released-0.2 released-0.3 released-0.4 released-0.5
+SOAK_OPTIONAL := sizes proxies released-0.1 released-0.2 released-0.3 released-0.4 released-0.5
 
 $(addprefix soak-build-,histories durability power interleavings year sizes): programs test-runner system-test-tools
 	$(TEST) --no-run --test system
@@ -31,6 +31,11 @@ soak-build-sizes: build
 soak-run-sizes:
 	SILHOUETTE_BINARIES="$(BIN)" $(NEXTEST) --profile long --test-threads 1 --test system \
 		costs_grow_linearly:: fairness:: many_clients_at_once::
+
+soak-build-proxies: programs released-programs python-package web proxy-tools
+
+soak-run-proxies:
+	$(PROXY_TEST) -rP --show-capture stdout -k readers_behind_a_proxy
 
 soak-build-simulators: setup test-runner
 	$(TEST) --no-run --test simulator --test state

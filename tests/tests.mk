@@ -15,7 +15,7 @@ WITH_PROMTOOL = PATH="$$PATH:$(SILHOUETTE_TOOLS)/platform"
 
 ##@ Tests with real nodes
 .PHONY: system test-documentation test-released test-released-python released-callers
-.PHONY: test-scripts system-test-tools released-programs older-programs
+.PHONY: test-proxies proxy-tools test-scripts system-test-tools released-programs older-programs
 
 system: programs test-runner system-test-tools ## Test real nodes that are killed, paused, cut off, slowed down and wiped (TESTS=NAME selects some)
 	$(WITH_PROMTOOL) $(SYSTEM_TEST) --test system -- $(TESTS)
@@ -27,6 +27,18 @@ test-documentation: programs test-runner system-test-tools tools ## Run every co
 
 test-released: programs test-runner released-programs released-callers tools ## Test beside the last release (needs the Git history)
 	$(SYSTEM_TEST) --test released
+
+# The namespace for processes ends all servers together with the tests.
+PROXY_TEST = PATH="$(TARGET)/debug:$(SILHOUETTE_TOOLS)/platform:$$PATH" RELEASED_PROGRAMS="$(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)" \
+	unshare --net --pid --kill-child --mount-proc $(VENV)/bin/python -m pytest --timeout 300 -p no:cacheprovider tests/proxies
+
+test-proxies: programs released-programs python-package web proxy-tools ## Test readers at a URL, with nginx and a forward proxy (needs root on Linux; TESTS=NAME selects some)
+	$(PROXY_TEST) --junit-xml "$(TIMES)/proxies/junit.xml" -k "$(TESTS)"
+
+proxy-tools:
+	@tools/setup.sh ip curl npm
+	@tests/tools/fetch-platform.sh "$(SILHOUETTE_TOOLS)/platform" proxies
+	cd tests/proxies && npm ci --prefer-offline --no-audit --no-fund --loglevel error
 
 test-released-python: programs python-package ## Run the last release's Python tests with today's package
 	tests/tools/check-released-python.sh $(RELEASED_COMMIT) $(VENV)/bin/python

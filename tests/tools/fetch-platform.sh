@@ -4,6 +4,7 @@
 #   servers      Prometheus, promtool and nginx. They come from the PATH, or else from Debian's packages, which are only
 #                unpacked, since installing them would start them as services.
 #   promtool     Only promtool, for the system tests.
+#   proxies      nginx and tinyproxy, for tests/proxies.
 #   registry     A registry for images and charts, likewise.
 #   definitions  The custom resource definitions of cert-manager and the Gateway API, from their Go modules.
 set -eu
@@ -13,7 +14,7 @@ fail() {
     exit 1
 }
 
-[ $# -ge 2 ] || fail "usage: fetch-platform.sh FOLDER servers|promtool|registry|definitions..."
+[ $# -ge 2 ] || fail "usage: fetch-platform.sh FOLDER servers|promtool|proxies|registry|definitions..."
 mkdir -p "$1"
 output=$(cd "$1" && pwd)
 shift
@@ -69,6 +70,10 @@ for part; do
         server usr/sbin/nginx nginx
         ;;
     promtool) server usr/bin/promtool prometheus promtool ;;
+    proxies)
+        server usr/sbin/nginx nginx
+        server usr/bin/tinyproxy tinyproxy-bin
+        ;;
     registry) server usr/bin/docker-registry docker-registry ;;
     definitions)
         definition certificates "github.com/cert-manager/cert-manager@v$CERT_MANAGER_VERSION" \
@@ -78,6 +83,6 @@ for part; do
                 "config/crd/standard/gateway.networking.k8s.io_$kind.yaml"
         done
         ;;
-    *) fail "unknown part $part; the parts are servers, promtool, registry and definitions" ;;
+    *) fail "unknown part $part; the parts are servers, promtool, proxies, registry and definitions" ;;
     esac
 done

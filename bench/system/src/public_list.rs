@@ -11,6 +11,7 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use silhouette_client::{Mode, Series};
 use silhouette_harness::{
+    addresses::free_port,
     agent::Agent,
     certificates::Certificates,
     configuration::Configuration,
@@ -49,11 +50,21 @@ impl PublicList {
         Ok(list)
     }
 
+    /// A mirror that has not started yet.
+    pub(crate) fn mirror(&self, name: &str, configuration: Configuration) -> Result<Node> {
+        let configuration = self.certificates.configuration(configuration, "mirror-lists.example");
+        self.publisher.cluster.mirror(name, configuration.set("mirror.public_series", json!([SERIES])))
+    }
+
+    /// A ready mirror, and its web address.
+    pub(crate) async fn start_web_mirror(&self, name: &str) -> Result<(Node, SocketAddr)> {
+        let address = free_port(self.publisher.cluster.node(0).addresses().client.ip())?;
+        Ok((self.start_mirror(name, with_web_address(address)).await?, address))
+    }
+
     /// A ready mirror that has given a right answer.
     pub(crate) async fn start_mirror(&self, name: &str, configuration: Configuration) -> Result<Node> {
-        let configuration = self.certificates.configuration(configuration, "mirror-lists.example");
-        let mut mirror =
-            self.publisher.cluster.mirror(name, configuration.set("mirror.public_series", json!([SERIES])))?;
+        let mut mirror = self.mirror(name, configuration)?;
         mirror.start().await?;
         mirror.ready().await?;
         look_up(self.reader(mirror.addresses().client)?, 0..1).await?;
@@ -86,6 +97,11 @@ impl PublicList {
         let files = ClientFiles { authorities: self.certificates.path("ca.crt"), own: None, server_name: None };
         wire::connect_as(&mirror.addresses().client.to_string(), Some(files))
     }
+}
+
+/// The configuration of a mirror that serves all readers at this address.
+pub(crate) fn with_web_address(address: SocketAddr) -> Configuration {
+    configuration().set("web.addr", json!(address)).set("web.origins", json!(["*"]))
 }
 
 /// Looks up the hashes of these numbers by private queries, and checks that all are listed.

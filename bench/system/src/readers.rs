@@ -1,10 +1,13 @@
-//! Readers that keep checking keys: with deadlines, over slow links, beside a paused mirror, in many lists, and through the agent.
+//! Readers that keep checking keys: with deadlines, over slow links, beside a paused mirror, at a URL, in many lists, and through
+//! the agent.
 //!
-//! All readers verify their lists and use TLS, and every verdict is compared with the truth.
+//! All readers verify their lists, and every verdict is compared with the truth.
 
 mod agent;
 mod checks;
 mod fetches;
+mod spoiling;
+mod urls;
 mod waiting;
 
 use anyhow::Result;
@@ -25,6 +28,9 @@ pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     waiting::measure_slow_uplink(report, &list, &mirrors[0]).await?;
     waiting::measure_paused_mirror(report, &list, &mut mirrors).await?;
     drop(mirrors);
+    urls::measure_cost(report, &list).await?;
+    urls::measure_paused_address(report).await?;
+    spoiling::measure(report, &list).await?;
 
     fetches::measure(report, &list.publisher).await?;
     agent::measure_processor_time(report, &list).await?;

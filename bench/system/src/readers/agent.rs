@@ -4,7 +4,7 @@ use std::{net::SocketAddr, ops::Range, process, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use silhouette_client::Mode;
+use silhouette_client::{Mode, Series};
 use silhouette_harness::{
     agent::{Agent, Verdict},
     waiting::eventually,
@@ -32,21 +32,21 @@ use crate::{
 /// The series whose list is replaced again and again.
 const REPLACED: &str = "replaced";
 
-const TURNS: usize = 7;
+pub(super) const TURNS: usize = 7;
 /// They take about a second of processor time, which is counted in steps of 10 ms.
 const KEYS_PER_TURN: u32 = 500;
 
 /// Both sides query the same node for one key after another.
 pub(super) async fn measure_processor_time(report: &mut Report, list: &PublicList) -> Result<()> {
     let agent = list.start_agent(&[SERIES]).await?;
-    let [ours, client] =
-        medians_in_turns(
-            TURNS,
-            async |which, _| {
-                if which == 0 { turn_of_agent(&agent).await } else { turn_of_client(list).await }
-            },
-        )
-        .await?;
+    let [ours, client] = medians_in_turns(TURNS, async |which, _| {
+        if which == 0 {
+            turn_of_agent(&agent).await
+        } else {
+            turn_of_client(list.publisher.verified(&list.publisher.cluster.client()?)?).await
+        }
+    })
+    .await?;
     let row = Row::new(AGENT, "processor time per queried key", "ms", ours);
     report.add(row.beside("the Rust client", client).ratio_goal(Bound::AtMost(1.3)))
 }
@@ -65,11 +65,10 @@ async fn turn_of_agent(agent: &Agent) -> Result<f64> {
 
 /// The client is at its best on a runtime with one thread, where its tasks wake no other threads. This process does nothing
 /// else meanwhile.
-async fn turn_of_client(list: &PublicList) -> Result<f64> {
-    let (client, public_key) = (list.publisher.cluster.client_builder(), list.publisher.public_key());
+pub(super) async fn turn_of_client(unused_reader: Series) -> Result<f64> {
     let turn = move || {
         runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-            let reader = client.build()?.series(SERIES).verified_by([public_key])?.mode(Mode::Pir);
+            let reader = unused_reader.mode(Mode::Pir);
             milliseconds_per_key(process::id(), async || check(&reader, &LISTED, 1).await.map(drop)).await
         })
     };
@@ -87,7 +86,7 @@ async fn milliseconds_per_key(process: u32, mut check_key: impl AsyncFnMut() -> 
     Ok((cpu_seconds(process)? - before) / f64::from(KEYS_PER_TURN) * 1e3)
 }
 
-fn key(number: u64) -> String {
+pub(super) fn key(number: u64) -> String {
     String::from_utf8_lossy(&hash(number)).into_owned()
 }
 

@@ -131,22 +131,38 @@ pub(super) async fn measure_paused_mirror(report: &mut Report, list: &PublicList
             let rotations = (0..endpoints.len()).map(|first| [&endpoints[first..], &endpoints[..first]].concat());
             try_join_all(rotations.map(|endpoints| keep_checking(list, endpoints, clients, limit))).await
         };
-        let pausing = async {
-            sleep(BEFORE_PAUSE).await;
-            mirror.process()?.pause()
-        };
-        let ((), of_turn) = tokio::try_join!(pausing, try_join_all(KINDS.map(read)))?;
+        let of_turn = during_pause(mirror, try_join_all(KINDS.map(read))).await?;
         for (all, of_readers) in outcomes.iter_mut().zip(of_turn) {
             all.extend(of_readers.concat());
         }
-        mirror.process()?.resume()?;
-        mirror.ready().await?;
     }
     for ((readers, ..), outcomes) in KINDS.into_iter().zip(outcomes) {
         let name = format!("checks that fail while one of three mirrors is paused: {readers}");
         report.add(failures(&name, &outcomes, ""))?;
     }
     Ok(())
+}
+
+/// Pauses each mirror in turn, under running and new clients that have only this endpoint.
+pub(super) async fn pause_behind(list: &PublicList, endpoint: &str, mirrors: &mut [Node], row: &str) -> Result<Row> {
+    let mut outcomes = Vec::new();
+    for mirror in mirrors {
+        let read = |clients| keep_checking(list, vec![endpoint.to_owned()], clients, Limit::Deadline);
+        outcomes.extend(during_pause(mirror, try_join_all([Clients::Running, Clients::New].map(read))).await?.concat());
+    }
+    Ok(failures(row, &outcomes, ""))
+}
+
+/// Pauses a mirror from [`BEFORE_PAUSE`] on, until the readers have finished.
+async fn during_pause<T>(mirror: &mut Node, readers: impl Future<Output = Result<T>>) -> Result<T> {
+    let pausing = async {
+        sleep(BEFORE_PAUSE).await;
+        mirror.process()?.pause()
+    };
+    let ((), outcomes) = tokio::try_join!(pausing, readers)?;
+    mirror.process()?.resume()?;
+    mirror.ready().await?;
+    Ok(outcomes)
 }
 
 /// Checks keys by queries until the pause ends.

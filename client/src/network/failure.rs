@@ -124,7 +124,7 @@ impl From<&TlsError> for Failure {
     }
 }
 
-/// Carries a failure through a generated client, to [`Failure::from_status`].
+/// Carries a failure through a generated client, to `Failure::from_status`.
 impl From<Failure> for Status {
     fn from(failure: Failure) -> Self {
         let mut status = Self::unavailable(failure.to_string());

@@ -43,14 +43,19 @@ pub(super) async fn measure_cost(report: &mut Report, list: &PublicList) -> Resu
         }
         anyhow::Ok((link.bytes_sent() + link.bytes_received()) as f64 / f64::from(CHECKS) / 1e3)
     };
-    let row = Row::new(READERS, "traffic of a check at a URL", "KB", kilobytes(sides[0]).await?);
-    report.add(row.beside("gRPC", kilobytes(sides[1]).await?).ratio_goal(Bound::AtMost(1.05)))?;
+    let traffic = [kilobytes(sides[0]).await?, kilobytes(sides[1]).await?];
+    report.add(beside_grpc("traffic of a check at a URL", "KB", traffic).ratio_goal(Bound::AtMost(1.05)))?;
 
     let endpoints = sides.map(|(scheme, address)| format!("{scheme}{address}"));
     let turn = async |side: usize, _| turn_of_client(list.reader_of(vec![endpoints[side].clone()])?).await;
-    let [at_url, by_grpc] = medians_in_turns(TURNS, turn).await?;
-    let row = Row::new(READERS, "the client's processor time for that check", "ms", at_url);
-    report.add(row.beside("gRPC", by_grpc).ratio_goal(Bound::AtMost(1.25)))
+    let row = beside_grpc("the client's processor time for that check", "ms", medians_in_turns(TURNS, turn).await?);
+    report.add(row.ratio_goal(Bound::AtMost(1.25)))
+}
+
+/// The table of readers has no column for peers, so the ratio is also a remark.
+fn beside_grpc(name: &str, unit: &str, [at_url, by_grpc]: [f64; 2]) -> Row {
+    let remark = format!("{:.2} times that by gRPC", at_url / by_grpc);
+    Row::new(READERS, name, unit, at_url).beside("gRPC", by_grpc).noting(&remark)
 }
 
 /// The endpoints, and the names of their rows.

@@ -39,6 +39,9 @@ def hosts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     file = tmp_path_factory.mktemp("network") / "hosts"
     file.write_text(HOSTS)
     run("mount", "--bind", file, "/etc/hosts")
+    # The resolver would otherwise put a name's local addresses first.
+    file.with_name("gai.conf").write_text(f"precedence ::ffff:{BLACK_HOLE}/128 100\n")
+    run("mount", "--bind", file.with_name("gai.conf"), "/etc/gai.conf")
     run("mount", "--mkdir", "-t", "tmpfs", "tmpfs", "/run/netns")
     run("ip", "-batch", "-", text=NETWORK)
     run("ip", "-netns", "office", "-batch", "-", text=OFFICE)

@@ -5,6 +5,7 @@ import functools
 import itertools
 import os
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -60,6 +61,7 @@ def test_an_address_that_drops_packets_is_passed_over(
     provider: Provider, endpoint: str, hosts: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     hosts.write_text(f"{BLACK_HOLE} mirrors.example\n{MIRRORS[0]} mirrors.example\n")
+    assert socket.getaddrinfo("mirrors.example", 1)[0][4][0] == BLACK_HOLE, "the resolver has changed the order"
     monkeypatch.setenv("SILHOUETTECTL_SYSTEM_CA", "true")
     assert command(provider, endpoint) == "listed"
 

@@ -275,6 +275,11 @@ impl Access {
         self.rules().is_some_and(|rules| !rules.files.policy.accepts_plaintext()) && !self.grants_of_anyone().is_empty()
     }
 
+    /// Whether callers without credentials can read every round at the web address.
+    pub(crate) fn opens_all_rounds_to_browsers(&self) -> bool {
+        self.public_series.is_none() && self.rules().is_none_or(|rules| rules.files.policy.accepts_plaintext())
+    }
+
     /// Whether anyone may look keys up in this round, by a grant or by `--public-series`.
     pub(crate) fn is_public(&self, round: &RoundId) -> bool {
         self.grants_of_anyone().iter().any(|grant| grant.rights.cover_round(round.as_str()))

@@ -65,3 +65,11 @@ async fn only_listed_origins_get_answers_and_only_for_lookups() -> Result<()> {
     cluster.passed();
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_tls_warns_that_its_web_address_serves_every_round() -> Result<()> {
+    let (cluster, _) = serving(Configuration::short_times()).await?;
+    ensure!(cluster.node(0).log()?.matches("can read every round").count() == 1);
+    cluster.passed();
+    Ok(())
+}

@@ -59,9 +59,15 @@ impl Principal {
         let method = path.rsplit('/').next().unwrap_or_default();
         let mut own: Vec<_> = grants.iter().map(|grant| grant.rights.role.as_str()).collect();
         own.dedup();
+        // Whoever has just created the certificates has only the administrator's.
+        let advice = if allowed == [Worker, Publisher] {
+            "; to publish a list, use a token from `silhouettectl token create --role publisher --series NAME`"
+        } else {
+            ""
+        };
         let (own, allowed) =
             (own.join(" or "), allowed.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(", "));
-        Err(ApiError::Forbidden { why: format!("the role {own} may not call {method}; allowed: {allowed}") })
+        Err(ApiError::Forbidden { why: format!("the role {own} may not call {method}; allowed: {allowed}{advice}") })
     }
 
     /// Adds it to a request that is forwarded.
@@ -152,6 +158,16 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn an_administrator_who_publishes_is_told_how_to_get_a_token() {
+        let refusal = |path| {
+            let principal = Principal { grants: Some(vec![Rights::of(Administrator).into()]), ..Principal::default() };
+            principal.for_method(path).expect_err("the role may not call it").to_string()
+        };
+        assert!(refusal("/silhouette.v1.Rounds/PublishBatch").contains("token create --role publisher"));
+        assert!(!refusal("/silhouette.v1.Retrieval/Query").contains("token create"));
     }
 
     #[test]

@@ -180,6 +180,24 @@ async fn an_expired_list_gives_no_verdict_and_no_rollback_leads_to_it() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_status_names_a_series_whose_signature_has_expired_and_keeps_its_exit_code() -> Result<()> {
+    let publisher = Publisher::new().await?;
+    let signed = format!("--keys host --sign-with {}", publisher.keygen("list.key").await?.0);
+    let status = async || publisher.control.run(&["cluster", "status"]).await;
+    publisher.publish(HOSTS, &format!("{signed} --valid-for 1ms")).await?.succeeded()?;
+    let expired = status().await?;
+    let warning = "warning series/list: the signature of its list expired at";
+    ensure!(expired.code == 0 && expired.stdout.contains(warning), "{expired:?}");
+
+    // The expired list stays as the spare one.
+    publisher.publish(HOSTS, &signed).await?.succeeded()?;
+    let renewed = status().await?;
+    ensure!(renewed.code == 0 && !renewed.stdout.contains("series/") && renewed.stderr.is_empty(), "{renewed:?}");
+    publisher.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_to_an_unsigned_list_warns_that_readers_will_refuse_it() -> Result<()> {
     let publisher = Publisher::new().await?;
     let (key, public) = publisher.keygen("list.key").await?;

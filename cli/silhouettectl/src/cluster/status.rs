@@ -2,23 +2,30 @@
 
 mod findings;
 
-use std::{collections::HashSet, time::SystemTime};
+use std::{
+    collections::HashSet,
+    time::{Duration, SystemTime},
+};
 
 use clap::Args;
 pub(crate) use findings::{Finding, findings};
 use futures::future::join;
 use indicatif::BinaryBytes;
 use serde::Serialize;
-use silhouette_client::{Error, MemberId, NodeStatus, Reason};
+use silhouette_client::{Client, Error, MemberId, NodeStatus, Reason};
 use silhouette_connection::with_flag_names;
 use silhouette_tls::Life;
+use tokio::time::timeout;
 
 use super::members::{AddressesDocument, ConfigurationDocument};
 use crate::{
     failure::{Exit, Failure},
-    output::{Table, View, or_none},
+    output::{Table, View, or_none, printable},
     session::Session,
 };
+
+/// How long to wait for the series unless `--timeout` is given. The status is needed most when the cluster does not answer.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The command's arguments.
 #[derive(Debug, Args)]
@@ -32,7 +39,8 @@ Examples:
     after_help = "\
 Problems are listed below the table, worst first: what was observed, why it
 matters, what to do and the command for it. The exit code is 5 if there are
-errors, but not if there are only warnings."
+errors, but not if there are only warnings. A series gets a warning once its
+signature has less than a quarter of its validity left."
 )]
 pub(crate) struct Status {}
 
@@ -94,17 +102,33 @@ impl View for ClusterStatus {
 impl Status {
     /// Asks every endpoint and every member that they list.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let cluster = session.client()?.cluster();
+        let client = session.client()?;
+        let cluster = client.cluster();
         let (statuses, configuration) = join(cluster.statuses(), cluster.present_members()).await;
         let nodes = statuses.into_iter().map(|(endpoint, status)| Node::new(endpoint.to_string(), status));
         let configuration = configuration.as_ref().map(ConfigurationDocument::from);
-        let status = ClusterStatus::new(nodes, configuration.as_ref());
+        let mut status = ClusterStatus::new(nodes, configuration.as_ref());
+        if status.nodes.iter().any(|node| node.ready) {
+            status.findings.extend(check_lists(session, &client).await);
+        }
         match session.show(&status) {
             // A reader that closes the pipe, as `head` does, does not change the exit code.
             Err(failure) if failure.exit() != Exit::Done => Err(failure),
             _ => Ok(status.exit()),
         }
     }
+}
+
+/// The warnings about lists. If the series cannot be listed, as with the role operator, it says so on standard error.
+async fn check_lists(session: &Session, client: &Client) -> Vec<Finding> {
+    let limit = session.globals.connection.timeout().unwrap_or(LISTING_TIMEOUT);
+    let problem = match timeout(limit, client.list_series()).await {
+        Ok(Ok(series)) => return findings::expiring_lists(&series, SystemTime::now()),
+        Ok(Err(error)) => with_flag_names(&error.to_string()),
+        Err(_) => "no node listed them in time".to_owned(),
+    };
+    session.terminal.report_step(format_args!("note: the expiry of lists was not checked: {}", printable(&problem)));
+    Vec::new()
 }
 
 /// A node's state. Everything but its endpoint and the error is null or empty if it did not answer.

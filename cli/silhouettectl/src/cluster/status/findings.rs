@@ -5,10 +5,12 @@
 
 mod access;
 mod cluster;
+mod lists;
 mod member;
 mod node;
 
 use anstyle::{AnsiColor, Style};
+pub(super) use lists::expiring_lists;
 use serde::Serialize;
 
 use super::{Answer, Node, Replication};
@@ -73,9 +75,9 @@ impl Finding {
             Severity::Error => (ERROR, "error"),
             Severity::Warning => (WARNING, "warning"),
         };
-        let Self { object, matters, command, .. } = self;
+        let Self { matters, command, .. } = self;
         // These may contain text from nodes, which must not control the terminal.
-        let (seen, advice) = (printable(&self.seen), printable(&self.advice));
+        let (object, seen, advice) = (printable(&self.object), printable(&self.seen), printable(&self.advice));
         format!("{style}{severity}{style:#} {object}: {seen}\n  {matters}\n  {advice}\n  $ {command}\n")
     }
 }

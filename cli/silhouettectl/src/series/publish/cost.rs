@@ -41,7 +41,7 @@ impl CostDocument {
     pub(super) fn lines(&self) -> impl Iterator<Item = String> {
         let (kilobytes, mebibytes) = (|bytes: u64| bytes.div_ceil(1_000), |bytes: u64| bytes.div_ceil(1 << 20));
         let now = format!(
-            "a check: {} KB at first, then {} KB; memory per node: {} MiB",
+            "a check: {} KB at first, then {} KB; memory per list on each node: {} MiB",
             kilobytes(self.first_check_bytes),
             kilobytes(self.further_check_bytes),
             mebibytes(self.memory_bytes)

@@ -22,6 +22,7 @@ readelf   binutils              binutils         binutils  binutils
 xz        xz-utils              xz               xz        xz
 go        golang-go             golang           go        go
 npm       npm                   nodejs-npm       npm       node
+firefox   firefox-esr           firefox          firefox   firefox
 protoc    protobuf-compiler     protobuf-compiler protobuf protobuf
 aarch64-linux-gnu-g++  g++-aarch64-linux-gnu,libc6-dev-arm64-cross  gcc-c++-aarch64-linux-gnu  aarch64-linux-gnu-gcc  -
 docker       docker.io  moby-engine  docker  docker

@@ -1,7 +1,7 @@
 # The client for browsers. Included by the Makefile.
 
 ##@ The client for browsers
-.PHONY: demo-browser web web-tools test-browser lint-browser bench-browser
+.PHONY: demo-browser web web-tools extension test-extension test-browser lint-browser bench-browser
 
 WASM_TARGET := wasm32-unknown-unknown
 WASM := $(TARGET)/for-$(WASM_TARGET)/$(WASM_TARGET)/web/silhouette_web.wasm
@@ -21,6 +21,14 @@ web: setup web-tools ## Build the TypeScript package and its WebAssembly, into w
 	printf 'export const WASM = "%s";\n' "$$(gzip -9n <"$(WASM)" | base64 | tr -d '\n')" >web/build/src/wasm.js
 	install -m 644 "$(WASM)" web/build/src/silhouette.wasm
 
+UNPACKED := web/build/extension-unpacked
+
+extension: web ## Build the extension for Chromium and Firefox, into web/build/extension-unpacked
+	mkdir -p $(UNPACKED)/extension $(UNPACKED)/src
+	cp LICENSE web/extension/manifest.json $(UNPACKED)
+	cp web/build/extension/*.js web/extension/*.html web/extension/style.css web/extension/icon.png $(UNPACKED)/extension
+	cp web/build/src/*.js $(UNPACKED)/src
+
 web-tools:
 	@tools/setup.sh npm
 	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' || { \
@@ -34,6 +42,11 @@ test-browser: programs released-programs web lint-browser traefik ## Test the pa
 		RELEASED_PROGRAMS="$(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)" \
 		node --test --test-concurrency 1 --test-timeout 600000 --test-reporter spec --test-reporter-destination stdout \
 		--test-reporter junit --test-reporter-destination "$(TIMES)/browser/junit.xml" build/tests/$(TESTS)*.test.js
+
+test-extension: programs extension ## Test the extension in headless Chromium and Firefox; screenshots go to web/build
+	@tools/setup.sh chromium firefox
+	cd web && PATH="$(TARGET)/debug:$$PATH" \
+		node --test --test-timeout 900000 --test-reporter spec build/tests/extension/extension.test.js
 
 lint-browser: web-tools
 	cd web && npx biome ci --error-on-warnings

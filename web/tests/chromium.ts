@@ -4,31 +4,23 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Browser, type BrowserContext, chromium, type JSHandle, type Page } from "playwright-core";
+import { type Browser, chromium, type JSHandle, type Page } from "playwright-core";
 import { Site } from "../demo/site.js";
 import type { Client, Options, Series, SeriesOptions } from "../src/index.js";
 
-const FLAGS = ["--disable-gpu", "--disable-quic"];
+export const CHROMIUM_FLAGS = ["--disable-gpu", "--disable-quic"];
 
-/** The program that the variable CHROMIUM names, or else `chromium` on the PATH. */
-function findChromium(): string {
-  const candidates = (process.env.PATH ?? "").split(delimiter).map((folder) => join(folder, "chromium"));
-  const path = process.env.CHROMIUM ?? candidates.find((path) => existsSync(path));
-  if (!path) throw new Error("chromium is not on the PATH; install it, or name the program in CHROMIUM");
+/** The program that the variable CHROMIUM or FIREFOX names, or else the one on the PATH. */
+export function findBrowser(name: "chromium" | "firefox"): string {
+  const variable = name.toUpperCase();
+  const candidates = (process.env.PATH ?? "").split(delimiter).map((folder) => join(folder, name));
+  const path = process.env[variable] ?? candidates.find((path) => existsSync(path));
+  if (!path) throw new Error(`${name} is not on the PATH; install it, or name the program in ${variable}`);
   return path;
 }
 
 export function startChromium(): Promise<Browser> {
-  return chromium.launch({ executablePath: findChromium(), args: FLAGS });
-}
-
-/** Starts Chromium with a new profile, and with the unpacked extension in this folder. */
-export function startWithExtension(folder: string): Promise<BrowserContext> {
-  return chromium.launchPersistentContext("", {
-    executablePath: findChromium(),
-    args: [...FLAGS, `--load-extension=${folder}`],
-    ignoreDefaultArgs: ["--disable-extensions"],
-  });
+  return chromium.launch({ executablePath: findBrowser("chromium"), args: CHROMIUM_FLAGS });
 }
 
 /** Serves an empty page, the package under `/src`, and the scripts of these folders. */

@@ -232,6 +232,12 @@ test("a lookup pauses as long as an overloaded server asks, and fails at once if
   await assert.rejects(series.has(LISTED), { message: /overloaded/ });
 });
 
+test("a page that can read a 403 is told which origin the node must allow", async () => {
+  proxy.handler = async () => ({ status: 403, headers: { "access-control-allow-origin": "*" } });
+  const message = new RegExp(`add ${testbed.site.origin} to the node's --web-origins`);
+  await assert.rejects((await testbed.open("sites")).has(LISTED), { reason: "FOREIGN", message });
+});
+
 test("network errors are retried until the timeout, but only 20 times if the server has never answered", async (context) => {
   const page = await testbed.browser.newPage();
   context.after(() => page.close());

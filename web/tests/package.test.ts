@@ -1,9 +1,9 @@
-/** The packed package in a project outside the checkout, in Chromium, with the pages, policy and extension of the manual. */
+/** The packed package in a project outside the checkout, in Chromium, with the pages and the policy of the manual. */
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, test } from "node:test";
@@ -11,7 +11,7 @@ import type { Browser, Page } from "playwright-core";
 import { compressedPackageBytes } from "../bench/size.js";
 import { LocalNode } from "../demo/local-node.js";
 import { Site } from "../demo/site.js";
-import { startChromium, startWithExtension } from "./chromium.js";
+import { startChromium } from "./chromium.js";
 
 const GUIDE = readFileSync("../docs/guides/checking-lists.md", "utf8");
 const PASSWORDS = readFileSync("../docs/guides/passwords.md", "utf8");
@@ -19,9 +19,8 @@ const REFERENCE = readFileSync("../docs/reference/typescript.md", "utf8");
 /** The node's address in the guide, and the place for the public key. */
 const GUIDE_URL = '"http://127.0.0.1:7604"';
 const GUIDE_KEY = /publicKey: ".*?"/;
-/** The node's address in the reference, and the extension's permission for it. */
+/** The node's address in the reference. */
 const REFERENCE_URL = "https://lists.example:7604";
-const REFERENCE_HOSTS = "https://lists.example/*";
 
 const project = mkdtempSync(join(tmpdir(), "silhouette-project-"));
 const SIGNED = ["--keys=domain", `--sign-with=${join(project, "blocklist.key")}`];
@@ -208,42 +207,6 @@ test("the reference's content security policy is enough, and errors name what a 
   const policy = example("A content security policy", "text").replace("Content-Security-Policy:", "");
   assert.equal(await verdictUnder(policy.replace(REFERENCE_URL, url)), "true");
   assert.match(await verdictUnder(policy.replace("'wasm-unsafe-eval'", "")), /^NO_WEBASSEMBLY.*'wasm-unsafe-eval'/);
-});
-
-test("the reference's extension checks a URL, and errors name what its manifest or the node lacks", async (context) => {
-  const folder = join(project, "extension");
-  cpSync(join(project, "node_modules/silhouette-client/build/src"), join(folder, "silhouette"), { recursive: true });
-  /** Loads the extension, and sends its service worker a URL from one of its pages. */
-  const ask = async (manifest: object, url: string): Promise<{ origin: string; reply: unknown }> => {
-    const script = example("An extension", "js").replace(REFERENCE_URL, url).replace("PUBLIC_KEY", publicKey);
-    writeFileSync(join(folder, "worker.js"), script);
-    writeFileSync(
-      join(folder, "manifest.json"),
-      JSON.stringify(manifest).replace(REFERENCE_HOSTS, "http://127.0.0.1/*"),
-    );
-    writeFileSync(join(folder, "popup.html"), "<!doctype html>");
-    const profile = await startWithExtension(folder);
-    try {
-      const worker = profile.serviceWorkers()[0] ?? (await profile.waitForEvent("serviceworker"));
-      const origin = worker.url().replace("/worker.js", "");
-      const page = await profile.newPage();
-      await page.goto(`${origin}/popup.html`);
-      return { origin, reply: await page.evaluate('chrome.runtime.sendMessage("https://www.phishing.example/")') };
-    } finally {
-      await profile.close();
-    }
-  };
-  const [closed, open] = [new LocalNode(), new LocalNode()];
-  context.after(() => Promise.all([closed.stop(), open.stop()]));
-  const manifest = JSON.parse(example("An extension", "json"));
-  const refusing = await serveSignedList(closed, "https://app.example");
-
-  const withoutPolicy = await ask({ ...manifest, content_security_policy: undefined }, refusing);
-  assert.match(JSON.stringify(withoutPolicy.reply), /'wasm-unsafe-eval'/);
-  const { origin, reply } = await ask(manifest, refusing);
-  assert.match(JSON.stringify(reply), new RegExp(`add ${origin} to the node's --web-origins`));
-  const url = await serveSignedList(open, origin);
-  assert.deepEqual((await ask(manifest, url)).reply, { isListed: true });
 });
 
 test("the package takes at most 190 KB with gzip", () => {

@@ -1,0 +1,47 @@
+/** What the extension shows and remembers for each tab. */
+
+const STATUSES = {
+  unchecked: { text: "?", color: "#555d6b", title: "This page has not been checked." },
+  checking: { text: "…", color: "#555d6b", title: "This page is being checked." },
+  failed: { text: "!", color: "#f2bd63", title: "This page could not be checked, and may be listed." },
+  listed: { text: "✕", color: "#b3261e", title: "This page is on the list." },
+  unlisted: { text: "", color: "#555d6b", title: "This page is not on the list." },
+  possiblyOld: {
+    text: "old",
+    color: "#f2bd63",
+    title: "This page is not on the list, but the list may be out of date.",
+  },
+};
+
+export type Status = keyof typeof STATUSES;
+
+/** Sets the badge and the tooltip of the toolbar's button. Without a tab, it sets them for all pages that have no status. */
+export async function showStatus(tabId: number | undefined, status: Status, detail = ""): Promise<void> {
+  const { text, color, title } = STATUSES[status];
+  // These fail if the tab was closed meanwhile.
+  await Promise.allSettled([
+    chrome.action.setBadgeText({ tabId, text }),
+    chrome.action.setBadgeBackgroundColor({ tabId, color }),
+    chrome.action.setTitle({ tabId, title: `${title}\n${detail}`.trim() }),
+  ]);
+}
+
+/** The user's choice to continue past a warning. It is in session storage, which outlives the background script. */
+export interface Exemption {
+  /** The list's entry, of which this tab gets no further warning. */
+  readonly entry: string;
+  /** The address that the warning is about to open. That one navigation is not checked. */
+  readonly url?: string;
+}
+
+export async function loadExemption(tabId: number): Promise<Exemption | undefined> {
+  return (await chrome.storage.session.get<Record<string, Exemption>>(`${tabId}`))[tabId];
+}
+
+export function saveExemption(tabId: number, exemption: Exemption): Promise<void> {
+  return chrome.storage.session.set({ [tabId]: exemption });
+}
+
+export function removeExemption(tabId: number): Promise<void> {
+  return chrome.storage.session.remove(`${tabId}`);
+}

@@ -1,7 +1,7 @@
 # The image, the manifest and a release. Included by the Makefile.
 
 ##@ Image and release
-.PHONY: image debug-image test-image man manifest dist test-dist test-push push-release draft-release helm
+.PHONY: image debug-image test-image man manifest dist test-dist test-push release-images push-release draft-release helm
 
 # The image's name without its tag. Registries refuse capitals, which the name of a Git repository may have.
 IMAGE_REPOSITORY ?= silhouette
@@ -36,7 +36,8 @@ manifest: helm ## Write deploy/operator.yaml from the operator's chart
 
 WHEELS := $(TARGET)/dist-wheels
 
-dist: build web python-environment helm ## Put programs, packages, charts, manifest and checksums into dist/ (IMAGE_REPOSITORY=NAME)
+dist: build extension python-environment helm ## Put programs, packages, the extension, charts, manifest and checksums into dist/ (IMAGE_REPOSITORY=NAME)
+	@tools/setup.sh zip
 	rm -rf "$(WHEELS)"
 	cd python && CARGO_TARGET_DIR="$(TARGET)" $(VENV)/bin/maturin build --release --out "$(WHEELS)"
 	$(WITH_HELM) deploy/release/pack.sh "$(BIN)" "$(WHEELS)"/*.whl "$(IMAGE_REPOSITORY)"
@@ -51,7 +52,10 @@ test-push: kind-up platform-registry ## Push a release to a registry on loopback
 	$(WITH_HELM) deploy/release/check-push.sh
 
 # For .github/workflows/release.yaml. PARTS are the dist/ folders of all systems.
-push-release draft-release: PARTS ?= dist
+release-images push-release draft-release: PARTS ?= dist
+
+release-images:
+	deploy/release/images.sh $(PARTS)
 
 push-release: helm
 	$(WITH_HELM) deploy/release/push.sh "$${GITHUB_REF_NAME:-v$(VERSION)}" "$(IMAGE_REPOSITORY)" $(PARTS)

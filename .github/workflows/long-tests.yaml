@@ -16,7 +16,7 @@ jobs:
       matrix:
         target:
           - soak MINUTES=30
-          - soak PARTS=sizes
+          - soak PARTS="sizes proxies small-machine"
           - soak PARTS="released-0.1 released-0.2 released-0.3 released-0.4 released-0.5"
           - soak-kubernetes
           - bench-release
@@ -33,6 +33,7 @@ jobs:
           # Released versions are built from the history.
           fetch-depth: 0
           persist-credentials: false
+      - uses: ./.github/actions/free-space
       - uses: dtolnay/rust-toolchain@1.95.0
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
@@ -65,4 +66,5 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: ./.github/actions/free-space
       - run: make image COMPILE_IN_DOCKER=1

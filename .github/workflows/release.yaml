@@ -3,7 +3,7 @@ name: Release
 on:
   push:
     tags: ["v*"]
-  # A manual run builds and checks the files on every system, and publishes nothing.
+  # A manual run builds and checks the files on every system and the image, and publishes nothing.
   workflow_dispatch:
 
 permissions:
@@ -30,6 +30,8 @@ jobs:
             runner: macos-15
     runs-on: ${{ matrix.runner }}
     container: ${{ matrix.container }}
+    # The programs have never been linked on macOS, so a failure there only leaves its files out of the release.
+    continue-on-error: ${{ startsWith(matrix.system, 'macos') }}
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
@@ -53,8 +55,6 @@ jobs:
           if-no-files-found: error
 
   publish:
-    # Not by the ref, since a manual run may start from a tag.
-    if: github.event_name == 'push'
     needs: dist
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -72,14 +72,16 @@ jobs:
       - uses: azure/setup-helm@v4
         with:
           version: v4.2.0
-      - run: docker login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE_REPOSITORY%%/*}" <<<"$TOKEN"
-        env:
-          TOKEN: ${{ github.token }}
-      - name: Push the image and the charts
+      - name: Use the Dockerfile's base image
+        run: sed -n 's/^ARG BASE=/SILHOUETTE_IMAGE_BASE=/p' Dockerfile >>"$GITHUB_ENV"
+      # These go by the event and not by the ref, since a manual run may start from a tag.
+      - name: Build and check the image
+        if: github.event_name != 'push'
+        run: make release-images PARTS='parts/*'
+      - name: Build, check and push the image, push the charts, and draft the release
+        if: github.event_name == 'push'
         run: |
-          SILHOUETTE_IMAGE_BASE=$(sed -n 's/^ARG BASE=//p' Dockerfile)
-          export SILHOUETTE_IMAGE_BASE
-          make push-release PARTS='parts/*'
-      - run: make draft-release PARTS='parts/*'
+          docker login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE_REPOSITORY%%/*}" <<<"$GH_TOKEN"
+          make push-release draft-release PARTS='parts/*'
         env:
           GH_TOKEN: ${{ github.token }}

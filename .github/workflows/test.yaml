@@ -32,6 +32,7 @@ jobs:
           # Released versions are built from the history.
           fetch-depth: 0
           persist-credentials: false
+      - uses: ./.github/actions/free-space
       - uses: dtolnay/rust-toolchain@1.95.0
         with:
           components: clippy, rustfmt
@@ -60,6 +61,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: ./.github/actions/free-space
       - uses: dtolnay/rust-toolchain@1.95.0
       - uses: Swatinem/rust-cache@v2
       - run: make demo

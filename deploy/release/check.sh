@@ -49,7 +49,8 @@ run_session() {
 }
 
 check_readme() {
-    blocks console "$checkout/README.md" >session
+    # A command may continue on the next line.
+    blocks console "$checkout/README.md" | awk '{ if (sub(/\\$/, "")) printf "%s", $0; else print }' >session
     varies=$(sed -n 's/^<!-- varies: \(.*\) -->$/\1/p' "$checkout/README.md" | paste -s -d '|' -)
     grep -vE '^(\$ |$)' session | sed -E "s/$varies/.../g" >expected || fail "README.md shows no session with output"
     mkdir graph
@@ -125,6 +126,11 @@ check_images() {
     [[ $images != *[[:space:]]* ]] || fail "the charts and manifests name different images: $images"
 }
 
+check_extension() {
+    python3 -m zipfile --extract "$dist/silhouette-extension-$version.zip" extension
+    grep -qF "\"version\": \"$version\"" extension/manifest.json || fail "the extension's manifest does not have version $version"
+}
+
 check_size() {
     local bytes
     bytes=$(cat "${programs[@]/#/$archive/bin/}" | wc -c)
@@ -135,7 +141,7 @@ verify_checksums "$dist"
 ! is_port_taken || fail "the examples need port 7601; stop the node that listens there"
 cd "$scratch"
 tar -xzf "$dist/$archive.tar.gz"
-for file in "${programs[@]/#/bin/}" LICENSE share/man/man1/silhouettectl.1; do
+for file in "${programs[@]/#/bin/}" LICENSE share/man/man1/silhouettectl.1 hosting/setup.sh systemd/silhouette.service; do
     [ -s "$archive/$file" ] || fail "$archive.tar.gz lacks $file"
 done
 export PATH=$scratch/$archive/bin:$PATH
@@ -148,4 +154,5 @@ check_images
 check_readme
 check_wheel
 check_npm_package
+check_extension
 say "$dist passed all checks"

@@ -12,21 +12,6 @@ output=$scratch/dist
     fail "'$repository' is not the name of an image without a tag, such as registry.example/silhouette"
 [ -f "$wheel" ] || fail "there is no wheel $wheel"
 
-pack_programs() {
-    local folder=$scratch/$archive program owner=(--uid 0 --gid 0)
-    mkdir -p "$folder/bin" "$folder/share/man/man1"
-    for program in "${programs[@]}"; do
-        [ "$("$compiled/$program" --version)" = "$program $version" ] || fail "$compiled has no $program $version; run make build"
-        install -m 755 "$compiled/$program" "$folder/bin"
-    done
-    install -m 755 "$checkout/operator/kubectl-silhouette" "$folder/bin"
-    install -m 644 "$checkout/LICENSE" "$folder"
-    "$compiled/silhouettectl" man --dir "$folder/share/man/man1" >/dev/null
-    [[ $(tar --version) != *GNU* ]] || owner=(--owner 0 --group 0)
-    # Without the variable, macOS adds a hidden file for each file's attributes.
-    COPYFILE_DISABLE=1 tar -C "$scratch" "${owner[@]}" --numeric-owner -czf "$output/$archive.tar.gz" "$archive"
-}
-
 # with_image FILE: prints it with the release's image in place of the local one.
 with_image() {
     sed -E "s#([ \"])silhouette:$version#\\1$repository:$version#
@@ -46,12 +31,13 @@ pack_charts() {
 
 umask 022
 mkdir "$output"
-pack_programs
+"$checkout/deploy/release/archive.sh" "$compiled" "$output"
 install -m 644 "$wheel" "$output"
 npm pack --silent --pack-destination "$output" "$checkout/web" >/dev/null
 [ -f "$output/silhouette-client-$version.tgz" ] || fail "web/package.json does not have version $version"
+(cd "$checkout/web/build/extension-unpacked" && zip -qrX "$output/silhouette-extension-$version.zip" .)
 pack_charts
-for manifest in "$checkout"/deploy/operator.yaml "$checkout"/deploy/examples/*.yaml; do
+for manifest in "$checkout"/deploy/operator.yaml "$checkout"/deploy/examples/{.,agent,workers}/*.yaml; do
     with_image "$manifest" >"$output/${manifest##*/}"
 done
 write_checksums "$output"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Pushes a release's image and charts to a registry that Docker is logged in to: push.sh TAG IMAGE_REPOSITORY FOLDER...
 #
-# The folders are the dist/ of several systems. The image gets the binaries of their archives for Linux, so nothing is
-# compiled again. The charts go to IMAGE_REPOSITORY/charts. HELM names that program, if it is not on the PATH.
+# The folders are the dist/ of several systems, from which images.sh builds the image. The charts go to IMAGE_REPOSITORY/charts.
+# HELM names that program, if it is not on the PATH.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/common.sh"
@@ -18,13 +18,7 @@ for folder; do
     cp "$folder"/* "$scratch"
 done
 
-declare -A machine=([amd64]=x86_64 [arm64]=aarch64)
-for architecture in amd64 arm64; do
-    name=silhouette-$version-linux-${machine[$architecture]}
-    [ -f "$scratch/$name.tar.gz" ] || fail "none of the folders has $name.tar.gz"
-    tar -C "$scratch" -xzf "$scratch/$name.tar.gz"
-    "$checkout/deploy/image/build.sh" --programs "$scratch/$name/bin" --arch $architecture "silhouette:$version-$architecture"
-done
+"$checkout/deploy/release/images.sh" "$@"
 "$checkout/deploy/image/list.sh" "docker://$repository:$version" "silhouette:$version-"{amd64,arm64}
 
 # After the image, so that no chart names an image that is missing.

@@ -26,6 +26,7 @@ SILHOUETTE_PYTHON ?= $(CACHE)/python
 VENV := $(SILHOUETTE_PYTHON)
 # Folders with Python that is not part of the package.
 PYTHON_TOOLS := bench/release tests/tools
+PYTHON_TESTS := tests/hosting tests/proxies
 
 # System tests start three or more servers each, and wait about half of the time. More at once would starve two cores.
 SYSTEM_TEST_THREADS ?= 4
@@ -123,7 +124,7 @@ ci: ## Run what every change must pass, and print the time of each part and of t
 ci-full: ## Run ci, and then the second tier: ci-extras and ci-kind
 	@$(LANES) first-tier extras kind
 
-ci-extras: ## Run lint-extras, test-arm, test-constant-time and test-released-python
+ci-extras: ## Run lint-extras, test-arm, test-constant-time, test-released-python, test-hosting and test-extension
 	@$(LANES) extras
 
 ci-kind: ## Start kind, and run test-kind and test-image
@@ -190,14 +191,14 @@ test-constant-time: setup ## Check that no secret changes which instructions an 
 	tests/tools/require-tests.sh $(CARGO) test --locked $(TIME_LIMIT) --release --package silhouette-pir --lib steps
 
 LINTERS := $(CACHE)/linters/bin
-SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci bench/profile.sh deploy kind operator/kubectl-silhouette tests/tools tools)
+SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci bench/profile.sh deploy kind operator/kubectl-silhouette tests/hosting tests/tools tools)
 
 # Clippy's --all-targets leaves out the tests that plain `cargo test` does not run, hence the second call.
 lint: setup python-environment linters ## Check format, lints, types, scripts, workflows and dependencies
 	$(CARGO) fmt --all --check
 	$(CARGO) fmt --manifest-path bench/kernels/Cargo.toml --check
 	cd python && $(VENV)/bin/ruff format --check && $(VENV)/bin/ruff check && $(VENV)/bin/mypy
-	$(VENV)/bin/ruff format --check $(PYTHON_TOOLS) tests/proxies && $(VENV)/bin/ruff check $(PYTHON_TOOLS) tests/proxies
+	$(VENV)/bin/ruff format --check $(PYTHON_TOOLS) $(PYTHON_TESTS) && $(VENV)/bin/ruff check $(PYTHON_TOOLS) $(PYTHON_TESTS)
 	$(VENV)/bin/mypy --strict --exclude /test_ $(PYTHON_TOOLS)
 	$(LINTERS)/shellcheck --external-sources --source-path=SCRIPTDIR:kind:tools $(SCRIPTS)
 	@tools/setup.sh go

@@ -53,6 +53,7 @@ run_first_tier() {
 run_extras() {
     timed setup
     stage 'lint-extras test-released-python' 'test-arm test-constant-time'
+    stage test-hosting test-extension
 }
 
 # kind runs alone. Beside the lanes, its API server can get so little processor time that it fails its probes and restarts.

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# The Docker engine that runs a cluster: engine.sh start|stop|env.
+# The Docker engine that runs a cluster: engine.sh start|stop|env|during COMMAND...
 #
 # The user's engine is used if one answers, and `stop` leaves it running. Otherwise this starts our own, with its state in
 # one folder and in a network namespace of its own: it takes no address, port or firewall rule from the machine, and
 # nothing in it reaches anything outside. `env` prints what a shell evaluates to use it.
 set -euo pipefail
+callers_folder=$PWD
 cd "$(dirname "$0")"
 . ./place.sh
 
@@ -100,9 +101,18 @@ print_environment() {
     fi
 }
 
+# Runs a command with an engine, and stops that afterwards unless it was already running.
+during() {
+    pid_of_ours >/dev/null || trap stop EXIT
+    start
+    eval "$(print_environment)"
+    (cd "$callers_folder" && "$@")
+}
+
 case ${1:-} in
+during) during "${@:2}" ;;
 start) start ;;
 stop) stop ;;
 env) print_environment ;;
-*) fail "usage: engine.sh start|stop|env" ;;
+*) fail "usage: engine.sh start|stop|env|during COMMAND..." ;;
 esac

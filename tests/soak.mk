@@ -5,7 +5,7 @@
 
 SOAK_REPEATED := histories durability simulators properties
 SOAK_ONCE := power interleavings year statistics sanitize kernels
-SOAK_OPTIONAL := sizes proxies released-0.1 released-0.2 released-0.3 released-0.4 released-0.5
+SOAK_OPTIONAL := sizes proxies small-machine released-0.1 released-0.2 released-0.3 released-0.4 released-0.5
 
 $(addprefix soak-build-,histories durability power interleavings year sizes): programs test-runner system-test-tools
 	$(TEST) --no-run --test system
@@ -36,6 +36,11 @@ soak-build-proxies: programs released-programs python-package web proxy-tools
 
 soak-run-proxies:
 	$(PROXY_TEST) -rP --show-capture stdout -k readers_behind_a_proxy
+
+soak-build-small-machine: build python-environment
+
+soak-run-small-machine:
+	PROGRAMS="$(BIN)" $(HOSTING_TEST) -rP tests/hosting/test_memory.py
 
 soak-build-simulators: setup test-runner
 	$(TEST) --no-run --test simulator --test state

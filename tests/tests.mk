@@ -15,7 +15,7 @@ WITH_PROMTOOL = PATH="$$PATH:$(SILHOUETTE_TOOLS)/platform"
 
 ##@ Tests with real nodes
 .PHONY: system test-documentation test-released test-released-python released-callers
-.PHONY: test-proxies proxy-tools test-scripts system-test-tools released-programs older-programs
+.PHONY: test-hosting test-proxies proxy-tools test-scripts system-test-tools released-programs older-programs
 
 system: programs test-runner system-test-tools ## Test real nodes that are killed, paused, cut off, slowed down and wiped (TESTS=NAME selects some)
 	$(WITH_PROMTOOL) $(SYSTEM_TEST) --test system -- $(TESTS)
@@ -39,6 +39,11 @@ proxy-tools:
 	@tools/setup.sh ip curl npm
 	@tests/tools/fetch-platform.sh "$(SILHOUETTE_TOOLS)/platform" proxies
 	cd tests/proxies && npm ci --prefer-offline --no-audit --no-fund --loglevel error
+
+HOSTING_TEST = kind/engine.sh during $(VENV)/bin/python -m pytest --timeout 1800 -p no:cacheprovider
+
+test-hosting: $(if $(ARCHIVE),,programs) python-environment ## Follow "Host a list" under a real systemd (needs root on Debian or Ubuntu; ARCHIVE=FILE takes that of make dist)
+	PROGRAMS="$(TARGET)/debug" $(HOSTING_TEST) tests/hosting/test_page.py --junit-xml "$(TIMES)/hosting/junit.xml" -k "$(TESTS)"
 
 test-released-python: programs python-package ## Run the last release's Python tests with today's package
 	tests/tools/check-released-python.sh $(RELEASED_COMMIT) $(VENV)/bin/python

@@ -10,6 +10,7 @@ client:
 peer:
   addr: 0.0.0.0:7602
   advertise_addr: node-1.example:7602
-http:
-  addr: 0.0.0.0:7603
-  advertise_addr: node-1.example:7603
+# Probes and metrics stay on loopback. Before you open them to your monitoring, set `metrics: closed` in access.yaml.
+# http:
+#   addr: 0.0.0.0:7603
+#   advertise_addr: node-1.example:7603

@@ -27,6 +27,9 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
     ("docs/guides/checking-lists.md", "npm install", "it needs Node.js; make test-browser installs the package"),
 ];
 
+/// `make test-hosting` runs the scripts of this page, which need a machine with systemd.
+const HOSTING_PAGE: &str = "docs/guides/hosting.md";
+
 #[test]
 fn every_link_has_a_target() {
     let mut pages = Page::all().expect("the pages can be read");
@@ -77,7 +80,7 @@ fn no_page_shows_a_wildcard_in_place_of_output() {
 #[test]
 fn every_script_that_is_not_run_is_listed_with_the_reason() {
     let mut listed: Vec<_> = NOT_RUN.to_vec();
-    for page in Page::all().expect("the pages can be read") {
+    for page in Page::all().expect("the pages can be read").iter().filter(|page| page.name != HOSTING_PAGE) {
         for block in page.blocks().expect("the page is well-formed").iter().filter(|block| block.is_script()) {
             if block.lines.first().is_some_and(|line| KUBERNETES_TOOLS.iter().any(|tool| line.starts_with(tool))) {
                 continue;

@@ -45,13 +45,14 @@ async fn refuses_calls(node: &Node) -> Result<()> {
     Ok(())
 }
 
-/// Waits until a node is unready and refuses calls because of its disk. Its liveness probe must still pass.
-async fn has_stopped_serving(cluster: &Cluster, index: usize) -> Result<()> {
-    eventually("the node refuses calls because of its disk", async || refuses_calls(cluster.node(index)).await).await?;
-    // A node that has just restarted is unready for other reasons, until it checks its readiness again.
-    cluster.node(index).unready_because("[-]disk").await?;
-    ensure!(cluster.node(index).probe("/livez").await?.is_ok(), "a full disk does not fail the liveness probe");
-    Ok(())
+/// Fails unless a node is unready and refuses calls because of its disk, while its liveness probe still passes.
+async fn has_stopped_serving(node: &Node) -> Result<()> {
+    refuses_calls(node).await?;
+    let readiness = node.probe("/readyz?verbose").await?;
+    ensure!(!readiness.is_ok() && readiness.body.contains("[-]disk"), "{}", readiness.body);
+    ensure!(node.probe("/livez").await?.is_ok(), "a full disk must not fail the liveness probe");
+    // Otherwise the probes may have reached a node that has restarted.
+    refuses_calls(node).await
 }
 
 /// Fills the disk of a node without a reserve, and later makes room.
@@ -62,9 +63,10 @@ async fn survives_a_full_disk(leader: bool) -> Result<()> {
     let full = if leader { cluster.leader().await? } else { cluster.follower().await? };
     disks[full].fill_without_reserve(cluster.node_mut(full)).await?;
 
-    // The node may free space by itself and restart, so fill the disk until it stays out of service.
+    // Even after a write has failed, RocksDB may free the space of an old log, and the node then restarts. So fill the disk until
+    // the node stays out of service for all checks.
     let mut rounds = vec![(before, before_pairs)];
-    eventually("a write of the node fails", async || {
+    eventually("the node stops serving", async || {
         // It exits if the disk is filled just while it restarts.
         if cluster.node_mut(full).process()?.status()?.is_some() {
             cluster.node_mut(full).ended().await?;
@@ -74,10 +76,9 @@ async fn survives_a_full_disk(leader: bool) -> Result<()> {
         disks[full].fill()?;
         let id = format!("during-{}", rounds.len());
         rounds.push(published(&client, &id, rounds.len() as u64).await.context("the others continue")?);
-        refuses_calls(cluster.node(full)).await
+        has_stopped_serving(cluster.node(full)).await
     })
     .await?;
-    has_stopped_serving(&cluster, full).await?;
     ensure!(cluster.leader().await? != full, "it still leads");
     for (uid, pairs) in &rounds {
         check_answers(&client, *uid, pairs, Mode::Pir).await?;

@@ -53,7 +53,7 @@ run_first_tier() {
 run_extras() {
     timed setup
     stage 'lint-extras test-released-python' 'test-arm test-constant-time'
-    stage test-hosting test-extension
+    each test-hosting test-extension </dev/null || status=1
 }
 
 # kind runs alone. Beside the lanes, its API server can get so little processor time that it fails its probes and restarts.

@@ -76,7 +76,6 @@ install_programs() {
     install -D -t /usr/local/bin "$here"/../bin/{silhouette-server,silhouettectl} "$here/silhouette-admin"
     install -D -t /usr/local/libexec "$here/silhouette-publish"
     install -m 644 -t /etc/systemd/system "$here/../systemd/silhouette.service" "$here"/silhouette-list@.{service,timer}
-    [ -e $etc/node.yaml ] || install -m 644 "$here/node.yaml" $etc
     chmod 755 $etc
     chmod 700 $etc/lists
     systemctl daemon-reload
@@ -111,6 +110,7 @@ create_keys() {
         save "$key.pub" silhouettectl series public-key "$key.key"
     done
     [ -e "$folder/signing.key" ] || fail "$folder/signing.key is missing; put it back, or change to the spare key"
+    ! cmp --silent "$folder"/{signing,spare}.pub || fail "the spare key of $1 now signs; delete $folder/spare.* to get a new spare"
     save "$folder/token" silhouettectl -q token create --dir $etc/certs --role publisher --series "$1" --for $credential_life
 }
 
@@ -197,9 +197,10 @@ flock --nonblock 9 || fail "this script is already running"
 
 find_lists
 install_site
+[ -e $etc/node.yaml ] || install -m 644 "$here/node.yaml" $etc
+# If the new version refuses node.yaml, the script ends here, and the old version stays installed and running.
+node_settings=$("$here/../bin/silhouette-server" --config $etc/node.yaml --print-config)
 install_programs
-# A mistake in node.yaml ends the script here, while the old node is still running.
-node_settings=$(silhouette-server --config $etc/node.yaml --print-config)
 grant_access
 for list in "${lists[@]}"; do create_keys "$list"; done
 stop_removed_lists

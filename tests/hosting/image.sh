@@ -12,10 +12,9 @@ if ! docker image inspect "$image" >/dev/null 2>&1; then
     tools/setup.sh mmdebstrap
     archive=$(mktemp --suffix .tar)
     trap 'rm -f "$archive"' EXIT
-    # shellcheck disable=SC2016 # These are fields of apt-get.
-    apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' "Release: $release" 'Identifier: Packages' |
-        grep -E '/(debian|ubuntu|ubuntu-ports)/ .* (main|universe)$' | sort -u |
-        mmdebstrap --quiet --variant apt --include "${packages[*]}" "$release" "$archive" - >&2
+    components=main
+    if grep -qx ID=ubuntu /etc/os-release; then components=main,universe; fi
+    mmdebstrap --quiet --variant apt --components "$components" --include "${packages[*]}" "$release" "$archive" >&2
     docker import --change 'ENV container=docker' "$archive" "$image" >/dev/null
 fi
 echo "$image"

@@ -14,7 +14,8 @@ SETTINGS = "/etc/silhouette/lists/blocklist.conf"
 LISTED, NEIGHBOUR = "https://forms.example/d/AbC", "https://forms.example/d/Mine"
 TIME_LIMIT_SECONDS = 120
 
-# systemd needs to mount file systems and to manage its own control groups. The limit covers the whole machine, without swap.
+# systemd needs to mount file systems and to manage its own control groups.
+# The memory limit covers the whole machine, without swap.
 DOCKER_FLAGS = """
     --network none --add-host lists.example:127.0.0.1 --memory 768m --memory-swap 768m --stop-signal SIGRTMIN+3
     --cgroupns private --cap-add SYS_ADMIN --cap-add SYS_PTRACE --security-opt apparmor=unconfined --tmpfs /run

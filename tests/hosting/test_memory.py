@@ -1,4 +1,4 @@
-"""A list of a realistic size fits the page's small machine. This needs optimised programs, so it is part of the soak."""
+"""A list of a realistic size fits the page's small machine. The soak runs this with optimised programs."""
 
 import random
 import threading

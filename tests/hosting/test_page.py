@@ -80,7 +80,7 @@ def test_a_stranger_reaches_only_lookups(machine: Machine) -> None:
     assert {address.split(":")[-1] for address in listeners if not address.startswith("127.")} == {"80", "443"}
     for path in ("silhouette.v1.Rounds/DeleteRound", "silhouette.v1.Rounds/StartRound", "metrics"):
         assert "404" in machine.refusal(f"curl -sSf --data '' https://lists.example/{path}", "guest")
-    assert "download" in machine.refusal(machine.reader_command(LISTED) + " --mode download", "guest")
+    assert "UNAUTHENTICATED" in machine.refusal(machine.reader_command(LISTED) + " --mode download", "guest")
 
 
 def test_another_user_can_neither_change_a_list_nor_read_a_secret(machine: Machine) -> None:

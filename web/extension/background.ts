@@ -6,21 +6,20 @@
  */
 
 import { type Checker, explain, loadOptions, openList } from "./list.js";
+import { type Navigation, watchNavigations } from "./navigations.js";
 import { loadExemption, removeExemption, type Status, saveExemption, showStatus } from "./tab.js";
 
 const WARNING_PAGE = chrome.runtime.getURL("extension/warning.html");
+/** How long a page may take to make way for the warning. It can hold on by asking the user whether to leave. */
+const REPLACEMENT_MS = 3_000;
 
-interface Navigation {
-  readonly tabId: number;
-  readonly url: string;
-  readonly transitionType?: string;
-  readonly transitionQualifiers?: string[];
+/** A page and those that it has led to. A late verdict on one of them applies to all. */
+interface Visit {
+  isWarned: boolean;
 }
 
-/** For each tab, the last two addresses at which a navigation has begun since its page arrived. The latest comes first. */
-const starts = new Map<number, [string, string?]>();
-/** Each tab's current page. It shares its `visit` with the pages that led to it, whose late verdicts still apply. */
-const pages = new Map<number, { readonly visit: symbol }>();
+/** Each tab's current page. */
+const pages = new Map<number, { readonly visit: Visit }>();
 let checker: Checker | undefined;
 
 async function getChecker(): Promise<Checker> {
@@ -30,26 +29,11 @@ async function getChecker(): Promise<Checker> {
   return checker;
 }
 
-/** The address at which a navigation began. After a redirect, Firefox may report a second start, at the last address. */
-function takeFirstUrl({ tabId, url, transitionQualifiers }: Navigation): string {
-  const [latest = url, earlier = url] = starts.get(tabId) ?? [];
-  starts.delete(tabId);
-  return latest === url && transitionQualifiers?.includes("server_redirect") ? earlier : latest;
-}
-
-/** Whether the previous page may have caused a navigation. Firefox reports a script's redirect as a click on a link. */
-function continuesVisit({ url, transitionType = "", transitionQualifiers = [] }: Navigation): boolean {
-  const isFromPage = ["link", "form_submit", "reload"].includes(transitionType);
-  const isByUser = ["forward_back", "from_address_bar"].some((qualifier) => transitionQualifiers.includes(qualifier));
-  return isFromPage && !isByUser && !url.startsWith(WARNING_PAGE);
-}
-
-async function onArrival(navigation: Navigation): Promise<void> {
-  const { tabId, url } = navigation;
-  const urls = [takeFirstUrl(navigation), url].filter((url) => /^https?:/.test(url));
-  const previous = continuesVisit(navigation) ? pages.get(tabId) : undefined;
-  const page = { visit: previous?.visit ?? Symbol() };
+async function checkNavigation({ tabId, firstUrl, url, isFromPage }: Navigation): Promise<void> {
+  const previous = pages.get(tabId)?.visit;
+  const page = { visit: previous && isFromPage && !url.startsWith(WARNING_PAGE) ? previous : { isWarned: false } };
   pages.set(tabId, page);
+  const urls = [firstUrl, url].filter((url) => /^https?:/.test(url));
   if (!urls.includes(url)) return;
   const show = async (status: Status, detail?: string): Promise<void> => {
     if (pages.get(tabId) === page) await showStatus(tabId, status, detail);
@@ -58,7 +42,8 @@ async function onArrival(navigation: Navigation): Promise<void> {
   try {
     const exemption = await loadExemption(tabId);
     if (exemption?.url) await saveExemption(tabId, { entry: exemption.entry });
-    if (exemption && exemption.url === urls[0]) return await show("listed", exemption.entry);
+    if (exemption?.url === url) return await show("listed", exemption.entry);
+    if (exemption?.url === firstUrl) return await show("unchecked", "A listed page has redirected to it.");
 
     await show("checking");
     const { results, possiblyOld } = await (await getChecker())(urls);
@@ -69,31 +54,30 @@ async function onArrival(navigation: Navigation): Promise<void> {
     else await show(possiblyOld ? "possiblyOld" : "unlisted");
 
     const entry = entries.findLast((entry) => entry !== exemption?.entry);
-    if (entry !== undefined && pages.get(tabId)?.visit === page.visit) {
-      await chrome.tabs.update(tabId, { url: `${WARNING_PAGE}?${new URLSearchParams({ url, entry })}` });
-    }
+    if (entry !== undefined) await warn(tabId, page.visit, { url, entry });
   } catch (error) {
     await show("failed", explain(error));
   }
 }
 
-chrome.webNavigation.onBeforeNavigate.addListener(({ tabId, frameId, url }) => {
-  if (frameId === 0) starts.set(tabId, [url, starts.get(tabId)?.[0]]);
-});
+/** Shows the warning in place of the page. If the tab has moved on, or the page will not leave, it opens a new tab. */
+async function warn(tabId: number, visit: Visit, details: { url: string; entry: string }): Promise<void> {
+  if (visit.isWarned) return;
+  visit.isWarned = true;
+  const url = `${WARNING_PAGE}?${new URLSearchParams(details)}`;
+  if (pages.get(tabId)?.visit === visit) {
+    await chrome.tabs.update(tabId, { url });
+    await new Promise((resolve) => setTimeout(resolve, REPLACEMENT_MS));
+    if (pages.get(tabId)?.visit !== visit) return;
+  }
+  await chrome.tabs.create({ url });
+  // If the visit goes on, its further pages need warnings of their own.
+  if (pages.get(tabId)?.visit === visit) visit.isWarned = false;
+}
 
-chrome.webNavigation.onCommitted.addListener((navigation) => {
-  if (navigation.frameId === 0) void onArrival(navigation);
-});
-
-// Unlike Firefox, Chromium reports no commit for the error page of a site that is down. An aborted navigation, such as a
-// download, leaves the old page in place.
-chrome.webNavigation.onErrorOccurred.addListener(({ tabId, frameId, url, error }) => {
-  const showsErrorPage = error.startsWith("net::") && error !== "net::ERR_ABORTED";
-  if (frameId === 0 && starts.has(tabId) && showsErrorPage) void onArrival({ tabId, url });
-});
+watchNavigations(checkNavigation);
 
 chrome.tabs.onRemoved.addListener((tabId) => {
-  starts.delete(tabId);
   pages.delete(tabId);
   void removeExemption(tabId);
 });

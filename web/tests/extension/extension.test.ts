@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { after, afterEach, before, beforeEach, describe, test } from "node:test";
 import type { Page } from "puppeteer-core";
@@ -20,10 +20,11 @@ const proxy = new ReverseProxy();
 const fields = { url: "", series: "blocklist", keys: "" };
 
 /** Serves all sites. A page has its path as its heading, and a frame. Parameters make it redirect, by HTTP or by a script. */
-const sites = createServer(({ url = "" }, response) => {
+const sites: Server = createServer(({ url = "" }, response) => {
   const { pathname, searchParams } = new URL(url, "http://site.example");
   const { redirect, forward } = Object.fromEntries(searchParams);
   if (redirect) return response.writeHead(302, { location: redirect }).end();
+  if (pathname.endsWith("/slow")) return sites.emit("slow", response);
   if (pathname === "/nothing") return response.writeHead(204).end();
   const frame = pathname === "/frame" ? "" : '<iframe src="/frame"></iframe>';
   const script = forward ? `<script>location.replace("${forward}")</script>` : "";
@@ -155,16 +156,41 @@ for (const name of ["chromium", "firefox"] as const) {
       });
     }
 
-    test("a late verdict does not replace the page to which the user has gone back", async () => {
+    test("after going back, a late warning opens in a new tab", async () => {
       await visit("news.example/today", UNLISTED);
       const release = delayAnswers();
       await visit("short.example/bad", /^\[…\]/);
       await tab.evaluate(() => history.back());
       await eventually(() => assert.ok(countChecks() >= 3));
       release();
-      await expectStatus(UNLISTED);
+      await (await profile.pageWith("#entry")).close();
       await expectPage("/today");
     });
+
+    // Under automation, Firefox neither asks before it leaves a page, nor offers to stop a background script.
+    if (name === "chromium") {
+      test("if a listed page refuses to leave, the warning opens in a new tab", async () => {
+        const release = delayAnswers();
+        await visit("short.example/bad", /^\[…\]/);
+        await tab.evaluate(() => addEventListener("beforeunload", (event) => event.preventDefault()));
+        await tab.click("h1");
+        tab.on("dialog", (dialog) => dialog.dismiss());
+        release();
+        await (await profile.pageWith("#entry")).close();
+        await expectPage("/bad");
+      });
+
+      test("a listed link is remembered while the background script is stopped", async () => {
+        const requested = once(sites, "slow");
+        await profile.navigate(site("short.example/bad/slow"));
+        const [response] = await requested;
+        const stored = () => profile.options.evaluate(() => chrome.storage.session.get(null));
+        await eventually(async () => assert.match(JSON.stringify(await stored()), /slow/));
+        await profile.stopWorker();
+        response.writeHead(302, { location: site("news.example/") }).end();
+        await expectWarning("short.example/bad");
+      });
+    }
 
     test("addresses and entries stay text", async () => {
       const [url, entry] = ["javascript:document.write('<b>ran</b>')", "<img src=x><b>bold</b>"];

@@ -1,5 +1,6 @@
 /** A new profile of Chromium or Firefox with the extension. Puppeteer drives it, since Playwright needs its own Firefox. */
 
+import { userInfo } from "node:os";
 import { fileURLToPath } from "node:url";
 import { type Browser, launch, type Page } from "puppeteer-core";
 import { CHROMIUM_FLAGS, findBrowser } from "../chromium.js";
@@ -35,7 +36,9 @@ function startBrowser(name: BrowserName): Promise<Browser> {
       "network.dns.forceResolve": "127.0.0.1",
       "extensions.webextOptionalPermissionPrompts": false,
     };
-    return launch({ ...common, browser: "firefox", args: ["--remote-allow-system-access"], extraPrefsFirefox });
+    // Firefox refuses to run as root with another user's folders, as under `sudo --preserve-env`.
+    const env = { PATH: process.env.PATH, HOME: userInfo().homedir };
+    return launch({ ...common, env, browser: "firefox", args: ["--remote-allow-system-access"], extraPrefsFirefox });
   }
   const args = [...CHROMIUM_FLAGS, "--host-resolver-rules=MAP * 127.0.0.1", "--window-size=1000,900"];
   if (process.getuid?.() === 0) args.push("--no-sandbox");
@@ -53,8 +56,20 @@ export class Profile {
   async start(folder = UNPACKED): Promise<void> {
     this.browser = await startBrowser(this.name);
     this.#id = await this.browser.installExtension(folder);
-    const ifOptions = (page: Page) => textOf(page, "#save:enabled").then(() => page);
-    this.options = await eventually(async () => Promise.any((await this.browser.pages()).map(ifOptions)));
+    this.options = await this.pageWith("#save:enabled");
+  }
+
+  /** Waits until some tab has this element. */
+  pageWith(selector: string): Promise<Page> {
+    const ifFound = (page: Page) => textOf(page, selector).then(() => page);
+    return eventually(async () => Promise.any((await this.browser.pages()).map(ifFound)));
+  }
+
+  /** Stops Chromium's service worker, as the browser does when that is idle. */
+  async stopWorker(): Promise<void> {
+    const session = await this.options.createCDPSession();
+    await session.send("ServiceWorker.enable");
+    await session.send("ServiceWorker.stopAllWorkers");
   }
 
   /** Fills in the options, saves them, and returns what the page then says. */

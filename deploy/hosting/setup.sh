@@ -35,27 +35,28 @@ check_machine() {
     [ ! -e $etc/node.yaml ] || [ -e $etc/site.conf ] || fail "$etc/node.yaml belongs to a node that was set up in another way"
 }
 
-# Checks the files with the lists' settings, and puts the names into `lists`.
+# Puts the names of the lists into `lists`.
 find_lists() {
-    local file name line
-    local known=$'^(\xef\xbb\xbf#|\\s*(#|$|(FEED|KEYS|FEED_HEADER|FLAGS|HEARTBEAT)\\s*=))'
+    local file name
     lists=()
-    for file in "$etc"/lists/*.conf; do
+    for file in "$etc"/lists/*; do
+        if [[ $file != *.conf ]]; then
+            say "warning: ignoring $file, since its name does not end in .conf"
+            continue
+        fi
         name=$(basename "$file" .conf)
         [[ $name =~ ^[A-Za-z0-9][A-Za-z0-9._-]*$ ]] || fail "rename $file: a list's name has only letters, digits, '.', '_' and '-'"
-        # systemd would silently ignore a misspelt name. The line itself may contain a secret.
-        if line=$(grep --text --line-number --max-count 1 -vE "$known" "$file" | cut -d : -f 1); then
-            fail "line $line of $file must begin with FEED=, KEYS=, FEED_HEADER=, FLAGS=, HEARTBEAT= or #, in plain UTF-8"
-        fi
+        grep -q --binary-files without-match . "$file" || fail "$file is empty, or not saved as UTF-8"
         lists+=("$name")
     done
     [ ${#lists[@]} -gt 0 ] || fail "there is no list; copy $here/list.conf to $etc/lists/blocklist.conf, and edit it"
 }
 
 install_site() {
-    local report
+    local names report
     if [ -e $site ]; then
-        grep server_name $site | tr ' ;' '\n' | grep -qxF "$host" || fail "$site is for another host; delete it to move to $host"
+        names=$(sed -nE 's/^\s*server_name\s+([^;]*);.*/\1/p' $site | xargs)
+        [[ " $names " = *" $host "* ]] || fail "this machine serves $names, not $host; if you mean to change that, delete $site"
         nginx -q -t
     else
         [ -e "/etc/letsencrypt/live/$host" ] || fail "$host has no certificate; run: certbot certonly --nginx -d $host"
@@ -132,6 +133,7 @@ stop_removed_lists() {
         [ ! -e "$etc/lists/$name.conf" ] || continue
         rm "$timer"
         systemctl stop "silhouette-list@$name".{timer,service}
+        systemctl reset-failed "silhouette-list@$name.service" 2>/dev/null || true
         say "$name is no longer served; to free its memory, run: sudo silhouette-admin series delete $name"
     done
 }
@@ -206,13 +208,11 @@ for list in "${lists[@]}"; do create_keys "$list"; done
 stop_removed_lists
 start_node
 
-status=0
+failed=()
 for list in "${lists[@]}"; do
-    if run_job "$list"; then
-        print_announcement "$list"
-    else
-        say "error: the job of $list failed; fix the cause, and run this script again. Its log: journalctl -u silhouette-list@$list"
-        status=1
-    fi
+    if run_job "$list"; then print_announcement "$list"; else failed+=("$list"); fi
 done
-exit $status
+for list in "${failed[@]}"; do
+    say "error: the job of $list failed; fix the cause, and run this script again. Its log: journalctl -u silhouette-list@$list"
+done
+[ ${#failed[@]} = 0 ]

@@ -145,7 +145,7 @@ def test_a_second_list_has_its_own_keys_and_can_be_removed(machine: Machine) -> 
         (SETTINGS, "s/^HEARTBEAT/HEARTBEET/", "must begin with FEED="),
         (SETTINGS, "s/^FEED=.*/FEED=urls.txt/", "set FEED in"),
         ("/etc/silhouette/node.yaml", "s/^web:/wep:/", "wep"),
-        ("/etc/nginx/conf.d/silhouette.conf", "s/server_name lists/server_name old.lists/", "another host"),
+        ("/etc/nginx/conf.d/silhouette.conf", "s/server_name lists/server_name old.lists/", "serves old.lists"),
     ],
 )
 def test_the_script_names_a_mistake_and_the_list_stays(machine: Machine, file: str, edit: str, cause: str) -> None:
@@ -174,7 +174,7 @@ def test_readers_need_no_update_when_the_owner_changes_to_the_spare_key(machine:
 def test_removal_leaves_nothing_and_a_backup_brings_the_list_back(machine: Machine) -> None:
     [remove] = commands("Remove everything")
     machine.run(f"sudo cp -a /etc/silhouette /root/backup\n{remove}")
-    assert machine.run("sudo find /etc /usr/local -name '*silhouette*'; ss --no-header -ltn 'sport = 7604'") == ""
+    assert machine.run("sudo find /etc /usr/local /var/lib -name '*silhouette*'; ss --no-header -ltn 'sport = 7604'") == ""
     assert machine.run(f"sudo mv /root/backup /etc/silhouette; {SETUP}") == machine.announcement
     assert machine.is_listed(LISTED)
     assert "*-*-* *:00:00" in machine.run("systemctl show --property TimersCalendar silhouette-list@blocklist.timer")

@@ -106,22 +106,23 @@ fn a_report_on_broken_nodes_has_what_is_available_and_no_secret() -> Result<()> 
         // The node notices the full disk when it writes. The other two commit this entry.
         client.start_round("another-write", &RoundSpec::for_workers(1)).await?;
         cluster.node_mut(down).kill()?;
-        eventually("the node with the full disk says so", async || {
+        // RocksDB may free the space of an old log at any time.
+        let mut attempts = 0;
+        let broken = eventually("the report shows the full disk", async || {
             disks[full].fill()?;
-            let verbose = cluster.node(full).probe("/readyz?verbose").await?;
-            ensure!(verbose.body.contains("[-]disk"), "{}", verbose.body);
-            Ok(())
+            attempts += 1;
+            let broken = report(&cluster, &control, &format!("broken-{attempts}"), &[]).await?;
+            let stopped = of_node(&broken, &cluster, full)?;
+            let checks = stopped["checks"].as_array().context("there are checks")?;
+            ensure!(checks.iter().any(|check| check["name"] == "disk" && check["ok"] == false), "{stopped}");
+            Ok(broken)
         })
         .await?;
-
-        let broken = report(&cluster, &control, "broken", &[]).await?;
         assert_eq!(of_node(&broken, &cluster, down)?["error"]["reason"], "UNREACHABLE");
         let without_cluster = of_node(&broken, &cluster, blank)?;
         assert_eq!(without_cluster["status"]["role"], "uninitialised", "{without_cluster}");
         ensure!(without_cluster["metrics"].as_str().is_some_and(|text| !text.is_empty()), "{without_cluster}");
         let stopped = of_node(&broken, &cluster, full)?;
-        let checks = stopped["checks"].as_array().context("there are checks")?;
-        ensure!(checks.iter().any(|check| check["name"] == "disk" && check["ok"] == false), "{stopped}");
         let rounds = stopped["rounds"].as_array().context("there are rounds")?;
         let round = rounds.iter().find(|round| round["roundId"] == ROUND).context("the round is not reported")?;
         assert_eq!((&round["phase"], &round["workersPublished"]), (&"Ready".into(), &1.into()));

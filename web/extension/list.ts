@@ -69,6 +69,10 @@ const EXPLANATIONS = new Map([
     "UNREACHABLE",
     "The list's server cannot be reached. Check your connection, and that the URL is right and does not redirect.",
   ],
+  [
+    "FOREIGN",
+    "The list's server is down or busy, or this network has a login page, or the URL is wrong. Most begin with https://.",
+  ],
   ["TIMED_OUT", "The list's server did not answer in time."],
   ["ROUND_NOT_FOUND", NO_SUCH_LIST],
   ["UNAUTHENTICATED", NO_SUCH_LIST],

@@ -14,6 +14,9 @@ function report(text: string, className = ""): void {
 
 async function save(): Promise<void> {
   const options = { url: url.value, series: series.value.trim(), publicKeys: keys.value.match(/[^\s,]+/g) ?? [] };
+  if (!options.publicKeys.every((key) => /^[0-9a-f]{64}$/i.test(key))) {
+    throw new Error("Each public key has 64 characters, from 0 to 9 and a to f. Enter nothing but the keys.");
+  }
   // Firefox asks for a permission only before the first `await` after a click.
   await chrome.permissions.request(permissionFor(options.url));
   const check = await openList(options);

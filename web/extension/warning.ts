@@ -9,6 +9,9 @@ const tabId = (await chrome.tabs.getCurrent())?.id ?? chrome.tabs.TAB_ID_NONE;
 element("url").textContent = url;
 element("entry").textContent = entry;
 element("close").addEventListener("click", () => chrome.tabs.remove(tabId));
+// The previous entry of the history is the listed page itself.
+element("back").hidden = history.length <= 2;
+element("back").addEventListener("click", () => history.go(-2));
 element("continue").addEventListener("click", async () => {
   if (!/^https?:/.test(url)) return;
   await saveExemption(tabId, { entry, url });

@@ -137,6 +137,14 @@ for (const name of ["chromium", "firefox"] as const) {
       assert.deepEqual([countChecks(), queryBytes()], [3, 3 * bytesOfOne]);
     });
 
+    test("going back from the warning skips the listed page", async () => {
+      await visit("news.example/today", UNLISTED);
+      await profile.navigate(site("short.example/bad"));
+      await expectWarning("short.example/bad");
+      await tab.click("#back");
+      await expectStatus(UNLISTED);
+    });
+
     test("a listed site that is down gets the warning", async () => {
       await profile.navigate(`http://${await freeAddresses(1)}/`.replace("127.0.0.1", "dead.example"));
       await expectWarning("dead.example");

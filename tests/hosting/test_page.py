@@ -174,7 +174,8 @@ def test_readers_need_no_update_when_the_owner_changes_to_the_spare_key(machine:
 def test_removal_leaves_nothing_and_a_backup_brings_the_list_back(machine: Machine) -> None:
     [remove] = commands("Remove everything")
     machine.run(f"sudo cp -a /etc/silhouette /root/backup\n{remove}")
-    assert machine.run("sudo find /etc /usr/local /var/lib -name '*silhouette*'; ss --no-header -ltn 'sport = 7604'") == ""
+    assert machine.run("sudo find /etc /usr/local /var/lib -name '*silhouette*'") == ""
+    assert machine.run("ss --no-header -ltn 'sport = 7604'") == ""
     assert machine.run(f"sudo mv /root/backup /etc/silhouette; {SETUP}") == machine.announcement
     assert machine.is_listed(LISTED)
     assert "*-*-* *:00:00" in machine.run("systemctl show --property TimersCalendar silhouette-list@blocklist.timer")

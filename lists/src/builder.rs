@@ -12,7 +12,8 @@ use crate::{
     host::is_address,
     index::HOLE,
     ranges::{Range, Ranges},
-    rules::{Exception, Forms, Rules, Slot, text},
+    reach::Reach,
+    rules::{Effect, Exception, Forms, Rules, Slot, text},
     sources::ListSource,
     spill::Entry,
 };
@@ -41,6 +42,7 @@ pub struct ListBuilder {
     added: u64,
     rules: Rules,
     ranges: Ranges,
+    reach: Reach,
     waiting_hosts: Vec<WaitingHost>,
     sum: EntrySum,
 }
@@ -109,6 +111,7 @@ impl ListBuilder {
             added: 0,
             rules: Rules::new(kind),
             ranges: Ranges::default(),
+            reach: Reach::new(kind),
             waiting_hosts: Vec::new(),
             sum: EntrySum::default(),
         })
@@ -171,6 +174,16 @@ impl ListBuilder {
 
     pub(crate) fn allow_range(&mut self, range: Range) {
         self.ranges.allow(range);
+        self.reach.allow_range(range);
+    }
+
+    pub(crate) fn begin_file(&mut self) {
+        self.reach.begin_file(self.added);
+    }
+
+    /// A filter, unlike a feed, is expected to have exceptions for its own entries.
+    pub(crate) fn end_file(&mut self, is_filter: bool) {
+        self.reach.end_file(is_filter.then_some(self.added));
     }
 
     pub(crate) fn add_exception(&mut self, key: &[u8], exception: Exception, forms: Forms) {
@@ -178,6 +191,7 @@ impl ListBuilder {
             self.list.late_exceptions.note(|| text(key));
         }
         self.rules.add_exception(key, exception, forms);
+        self.reach.add_exception(key, exception, forms == Forms::ALLOWLIST);
     }
 
     /// Whether the exceptions so far free an entry for a host or URL in normal form.
@@ -198,6 +212,7 @@ impl ListBuilder {
     fn hash_now(&mut self, key: &[u8], forms: Forms, position: u64, value: &[u8]) -> Result<(), SpillError> {
         if self.rules.frees(key, forms) {
             self.list.summary.freed.note(|| text(key));
+            self.reach.note(Effect::Freed { node: key, entry: key, positions: [position; 2] });
             return Ok(());
         }
         self.sum.add(key, value);
@@ -214,11 +229,11 @@ impl ListBuilder {
     /// Drops repeated and freed keys, and those that lie below another entry. This reads all hashes once.
     pub fn finish(mut self) -> Result<List, SpillError> {
         self.hash_waiting_hosts()?;
-        let Self { mut list, rules, mut ranges, mut sum, .. } = self;
+        let Self { mut list, rules, mut ranges, mut reach, mut sum, .. } = self;
         match list.kind() {
             KeyKind::Text | KeyKind::Hex | KeyKind::Host => list.drop_repeats()?,
             KeyKind::Domain | KeyKind::Url => {
-                let slots = rules.slots(&mut list.summary);
+                let slots = rules.slots(&mut list.summary, &mut |effect| reach.note(effect));
                 list.place(&slots, &mut sum)?;
                 list.summary.entries = list.kept() + list.summary.covered.count;
             }
@@ -232,6 +247,7 @@ impl ListBuilder {
                 list.place(&slots.collect::<Vec<_>>(), &mut sum)?;
             }
         }
+        list.judgement = reach.judge((list.kind() == KeyKind::Ip).then(|| ranges.coverage()).as_ref());
         list.entry_sum = sum.finish(list.summary.repeated > 0);
         Ok(list)
     }

@@ -3,31 +3,41 @@
 //! A file that is misread gives wrong verdicts, and nobody notices. So every line is read, or counted as skipped, and
 //! whatever may mean something else leads to a warning or a refusal. docs/guides/list-files.md describes the forms.
 //!
-//! A file is read once, as a stream. Its first two megabytes decide its form.
+//! A file is read once, as a stream. Its first two megabytes decide its form. Strangers write the lines of a feed, so a bad line
+//! is skipped with a warning, and only a bad file is refused.
 
 mod adblock;
+mod advice;
+mod columns;
+mod dialect;
 mod dns;
+mod document;
 mod entries;
 mod error;
 mod finding;
 mod form;
 mod json;
+mod key;
+mod key_column;
 mod line;
+mod range_columns;
+mod reading;
 mod row;
+mod selection;
 mod table;
 
 use std::io::{self, Read};
 
-use entries::{Entries, Form, ParseValue, Role};
+pub use advice::suggest_flags;
+pub use columns::Columns;
+pub use document::is_html;
+use entries::{Entries, ParseValue, Role};
 pub use error::FileError;
-use finding::Source;
-pub use form::{is_html, suggest_flags};
+pub use key_column::{KeyColumn, read_key_column, wrong_column_warning};
+use reading::read;
 pub use silhouette_text::ReadProgress;
-use silhouette_text::{InvalidBytes, TextReader, first_line};
-use table::Table;
-pub use table::{Columns, KeyColumn, read_key_column, wrong_column_warning};
 
-use crate::{Allowlist, KeyKind, List, ListBuilder, Tally};
+use crate::{Allowlist, FileSummary, KeyKind, List, ListBuilder, Tally};
 
 /// A list, and how it was read from its file.
 #[derive(Debug)]
@@ -47,29 +57,6 @@ impl ListFile {
     pub fn summary(&self) -> Vec<String> {
         let file = FileSummary { read: self.read.clone(), skipped: self.skipped.clone(), ..FileSummary::default() };
         [file.lines(), self.list.summary_lines()].concat()
-    }
-}
-
-/// How one source or allowlist was read.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct FileSummary {
-    /// The entries that the file has, including repeated and covered ones.
-    pub read: Tally,
-    /// The exceptions of a source.
-    pub exceptions: Tally,
-    /// The lines that gave neither, apart from blank lines and comments.
-    pub skipped: Tally,
-    /// What may not be intended.
-    pub warnings: Vec<String>,
-}
-
-impl FileSummary {
-    /// Lines for people: how many entries were read and how many lines skipped, with an example of each.
-    pub fn lines(&self) -> Vec<String> {
-        let exceptions = (self.exceptions.count > 0).then(|| self.exceptions.line("exceptions", "rule", "rules"));
-        let lines = [Some(self.read.line("read", "entry", "entries")), exceptions];
-        lines.into_iter().flatten().chain([self.skipped.line("skipped", "line", "lines")]).collect()
     }
 }
 
@@ -158,57 +145,4 @@ pub fn read_file_with_progress(
     let list = builder.finish()?;
     warnings.extend(list.warnings());
     Ok(ListFile { list, read, skipped, warnings })
-}
-
-fn read(
-    content: impl Read,
-    columns: Option<&Columns>,
-    mut entries: Entries<'_>,
-    on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
-) -> Result<FileSummary, FileError> {
-    let kind = entries.kind;
-    // Old lists have comments in Latin-1. A host or hash with a replaced character is invalid, and is counted.
-    let needs_every_byte = kind == KeyKind::Text || columns.is_some_and(Columns::has_value);
-    let invalid_bytes = if needs_every_byte { InvalidBytes::Refuse } else { InvalidBytes::Replace };
-    let mut text = TextReader::new(content, invalid_bytes, on_progress)?;
-    let beginning = text.peek()?.to_owned();
-    form::refuse_documents(&beginning).map_err(|error| match error {
-        FileError::JsonObjects => json::key_field(&beginning, kind).map_or(error, FileError::JsonField),
-        error => error,
-    })?;
-    match (json::is_array(&beginning, text.has_read_all()), columns) {
-        (true, Some(_)) => return Err(FileError::JsonColumn),
-        (true, None) => json::read(&mut text, &mut entries)?,
-        (false, Some(columns)) => Table::detect(&beginning, kind).read(&mut text, columns, &mut entries)?,
-        (false, None) => return read_lines(&beginning, &mut text, entries),
-    }
-    entries.finish()
-}
-
-/// Reads a file that should have an entry or a rule in each line.
-fn read_lines(beginning: &str, text: &mut TextReader<'_>, mut entries: Entries<'_>) -> Result<FileSummary, FileError> {
-    let kind = entries.kind;
-    if kind.has_hosts() {
-        entries.form = Form::of(beginning, kind);
-    }
-    let has_rules = entries.form.dialect.is_adblock || entries.form.zone.is_some();
-    let table = Some(Table::detect(beginning, kind)).filter(|table| !has_rules && table.has_columns());
-    if kind == KeyKind::Text {
-        entries.warn(form::text_warning(beginning, table.as_ref()));
-    } else if let Some(table) = table.as_ref().filter(|table| table.is_certain()) {
-        return Err(FileError::NeedsColumn(table.describe()));
-    }
-    while let (line, (content, length @ 1..)) = (text.line(), first_line(text.peek()?)) {
-        entries.add_line(Source { line, text: content })?;
-        text.consume(length)?;
-    }
-    entries.finish().map_err(|error| match (error, table) {
-        (FileError::MostlyInvalid { .. }, Some(table)) if table.key_column().is_some() => {
-            FileError::NeedsColumn(table.describe())
-        }
-        // Ranges in columns of their own need more than another kind.
-        (FileError::Ranges { .. }, Some(table)) if table.has_ranges() => FileError::NeedsColumn(table.describe()),
-        (error @ FileError::MostlyInvalid { .. }, _) => form::other_kind(beginning, kind).unwrap_or(error),
-        (error, _) => error,
-    })
 }

@@ -66,6 +66,8 @@ mod plan;
 #[cfg(feature = "native")]
 mod ranges;
 #[cfg(feature = "native")]
+mod reach;
+#[cfg(feature = "native")]
 mod rules;
 #[cfg(feature = "native")]
 mod sizing;
@@ -84,7 +86,7 @@ pub use draft::{PartDraft, Signing};
 pub use error::ListError;
 #[cfg(feature = "native")]
 pub use file::{
-    Columns, FileError, FileSummary, KeyColumn, ListFile, ReadProgress, is_html, read_file, read_file_with_progress,
+    Columns, FileError, KeyColumn, ListFile, ReadProgress, is_html, read_file, read_file_with_progress,
     read_key_column, suggest_flags, wrong_column_warning,
 };
 #[cfg(feature = "native")]
@@ -106,7 +108,7 @@ pub use sources::SourceSize;
 #[cfg(feature = "native")]
 pub use spill::SpillError;
 #[cfg(feature = "native")]
-pub use summary::{ListSummary, Tally};
+pub use summary::{FileSummary, ListSummary, Tally};
 pub use verdict::{Hit, Verdict};
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use crate::{
     crowded::CrowdedBranches,
     hash::{KeyHash, KeySalt},
     index::Index,
+    reach::Judgement,
     sources::ListSource,
     spill::{Entry, Spill},
 };
@@ -39,6 +40,7 @@ pub struct List {
     pub(crate) late_exceptions: Tally,
     /// An entry with very many holes and entries within it, after their number.
     pub(crate) most_nested: Option<(usize, String)>,
+    pub(crate) judgement: Judgement,
     /// It still has the repeats of keys that cover only themselves.
     spill: Spill,
     /// Whether a partition has such repeats.
@@ -62,6 +64,7 @@ impl List {
             kept: 0,
             late_exceptions: Tally::default(),
             most_nested: None,
+            judgement: Judgement::default(),
             spill: Spill::new(),
             has_repeats: [false; 256],
             loads: vec![Load::default(); 256],

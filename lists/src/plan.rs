@@ -6,7 +6,7 @@ use silhouette_proto::MAX_LIST_PARTS;
 use thiserror::Error;
 
 use crate::{
-    FINGERPRINT_BYTES, KeyKind, List, ListCost, PartQueries, PartSize, RoundLimits, SpillError,
+    FINGERPRINT_BYTES, KeyKind, List, ListCost, Manifest, PartQueries, PartSize, RoundLimits, SpillError,
     bucket::Layout,
     hash::PartSalt,
     list::Load,
@@ -31,6 +31,9 @@ const NOTABLE_PADDING_FACTOR: u64 = 10;
 
 /// Smaller downloads get no such warning, since even a list of one entry is padded to the least capacity of a round.
 const NOTABLE_DOWNLOAD_BYTES: u64 = 10_000_000;
+
+/// Less memory than this gets no warning when it doubles. The layouts of short lists vary that much by chance.
+const NOTABLE_MEMORY_BYTES: u64 = 32 << 20;
 
 /// Why a list cannot be put into buckets.
 #[derive(Debug, Error)]
@@ -111,10 +114,31 @@ impl ListPlan {
         self.parts.len() > 1 && matches!(self.planner.sizing.queries, PartQueries::Shared)
     }
 
-    /// What [`Manifest::false_hit_rate`](crate::Manifest::false_hit_rate) will be.
+    /// What [`Manifest::false_hit_rate`] will be.
     pub fn false_hit_rate(&self) -> f64 {
         self.parts.iter().map(|part| part.layout.false_hit_rate()).fold(0.0, f64::max)
             * self.planner.list.kind().chances()
+    }
+
+    /// A warning if a check or the memory costs over twice as much as in an earlier list, even allowing for more entries.
+    pub fn cost_warning(&self, earlier: &Manifest) -> Option<String> {
+        let (list, now) = (&self.planner.list, self.cost);
+        let before =
+            self.planner.sizing.with_largest_parts().cost(earlier.parts.len(), &earlier.parts.first()?.layout)?;
+        let growth = (list.summary().entries as f64 / earlier.entries() as f64).max(1.0);
+        let has_doubled = |[before, now]: [u64; 2]| now as f64 > 2.0 * growth * before as f64;
+        let check = [before, now].map(|cost| cost.first_check_bytes());
+        let memory = [before, now].map(|cost| cost.memory_bytes);
+        (has_doubled(check) || has_doubled(memory) && now.memory_bytes > NOTABLE_MEMORY_BYTES).then(|| {
+            let ([old_check, check], [old_memory, memory]) =
+                (check.map(|bytes| bytes.div_ceil(1_000)), memory.map(|bytes| bytes.div_ceil(1 << 20)));
+            format!(
+                "the list costs far more than the one in service: {check} KB for a check instead of {old_check}, and {memory} MiB \
+                 of memory instead of {old_memory}; look for a wide range, an entry with many exceptions, or a long value (the \
+                 longest has {} bytes)",
+                list.value_lengths().end()
+            )
+        })
     }
 
     /// A warning if the padding of values makes the download many times as large as the entries.

@@ -18,6 +18,13 @@ const FIRST_MAPPED: u128 = 0xffff << Ipv4Addr::BITS;
 /// From 224.0.0.0 on, IPv4 addresses are for multicast or are reserved.
 const FIRST_RESERVED: u128 = 224 << 24;
 
+/// The global unicast addresses, `2000::/3`.
+const GLOBAL_IPV6: std::ops::Range<u128> = 1 << 125..1 << 126;
+
+/// Hardly any organisation has a shorter prefix than these.
+const WIDEST_USUAL_IPV4_BITS: u32 = 8;
+const WIDEST_USUAL_IPV6_BITS: u32 = 16;
+
 /// Consecutive addresses of one family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Range {
@@ -71,6 +78,43 @@ impl Range {
     /// Whether it has more than one address.
     pub(crate) const fn is_several(self) -> bool {
         self.first < self.last
+    }
+
+    pub(crate) const fn is_ipv4(self) -> bool {
+        self.width == Ipv4Addr::BITS
+    }
+
+    /// Whether it is wider than the ranges of sound lists. Reserved addresses do not count.
+    pub(crate) fn is_wide(self) -> bool {
+        let (usable, bits) = if self.is_ipv4() {
+            (0..FIRST_RESERVED, WIDEST_USUAL_IPV4_BITS)
+        } else {
+            (GLOBAL_IPV6, WIDEST_USUAL_IPV6_BITS)
+        };
+        self.last.min(usable.end - 1).saturating_sub(self.first.max(usable.start)) > low_bits(self.width - bits)
+    }
+
+    /// Whether another range begins elsewhere, but has the same last address.
+    pub(crate) const fn ends_with(self, other: Self) -> bool {
+        self.first != other.first && self.last == other.last
+    }
+
+    /// From its first address to the last one of another range, unless that is lower.
+    pub(crate) fn up_to(self, end: Self) -> Option<Self> {
+        (self.width == end.width && self.first <= end.last).then_some(Self { last: end.last, ..self })
+    }
+
+    /// The prefix of this length, if it begins with this range's first address.
+    pub(crate) fn aligned_prefix(self, bits: u32) -> Option<Self> {
+        let free = low_bits(self.width.checked_sub(bits)?);
+        (self.first & free == 0).then_some(Self { last: self.first | free, ..self })
+    }
+
+    /// This many IPv4 addresses from its first one, if they are whole blocks of at least 8, or a single address.
+    pub(crate) fn aligned_block(self, count: u32) -> Option<Self> {
+        let is_aligned = count.is_multiple_of(8) && self.first.trailing_zeros() >= count.trailing_zeros().min(8);
+        let last = self.first + u128::from(count.checked_sub(1)?);
+        (is_aligned || count == 1).then_some(Self { last, ..self })
     }
 
     /// Whether it has all addresses of its family.
@@ -165,6 +209,26 @@ struct Entry {
 /// A prefix with the position and value of the entry that it comes from.
 pub(crate) type Prefix<'a> = (Vec<u8>, u64, &'a [u8]);
 
+/// How much the ranges of a list cover.
+pub(crate) struct Coverage {
+    /// The entries, sorted and joined.
+    entries: Vec<Range>,
+    listed_ipv4: u128,
+    pub(crate) widest_ipv4: Option<Range>,
+    /// The entries of which a [wide](Range::is_wide) part is listed, from the widest on.
+    pub(crate) wide: Vec<Range>,
+}
+
+impl Coverage {
+    pub(crate) fn has_entry_in(&self, range: Range) -> bool {
+        !range.overlapping(&self.entries).is_empty()
+    }
+
+    pub(crate) fn ipv4_share(&self) -> f64 {
+        f64::from(u32::try_from(self.listed_ipv4).unwrap_or(u32::MAX)) / f64::from(u32::MAX)
+    }
+}
+
 /// The listed and the allowed ranges of a list.
 #[derive(Default)]
 pub(crate) struct Ranges {
@@ -210,6 +274,25 @@ impl Ranges {
             }
         }
         prefixes
+    }
+
+    /// Call this after [`Ranges::prefixes`], which sorts the ranges.
+    pub(crate) fn coverage(&self) -> Coverage {
+        let all = || self.entries.iter().map(|entry| entry.range);
+        let size = |range: &Range| range.last - range.first;
+        let mut entries: Vec<_> = all().collect();
+        entries.dedup_by(|next, earlier| earlier.try_extend(*next));
+        let listed_ipv4 = entries.iter().filter(|range| range.is_ipv4()).flat_map(|range| range.without(&self.allowed));
+        let stays_wide =
+            |range: &Range| range.is_wide() && range.without(&self.allowed).into_iter().any(Range::is_wide);
+        let mut wide: Vec<_> = all().filter(stays_wide).collect();
+        wide.sort_by_key(|range| (range.width, Reverse(size(range))));
+        Coverage {
+            listed_ipv4: listed_ipv4.map(|range| size(&range) + 1).sum(),
+            widest_ipv4: all().filter(|range| range.is_ipv4()).max_by_key(size),
+            wide,
+            entries,
+        }
     }
 }
 

@@ -76,8 +76,18 @@ pub(crate) enum Exception {
     CancelExemption,
 }
 
+/// What other lines do to an entry.
+#[derive(Clone, Copy)]
+pub(crate) enum Effect<'a> {
+    /// It lies below another entry.
+    Covered { entry: &'a [u8], by: &'a [u8] },
+    /// An exception frees the entry, or a node within it. The positions are those of its first and last occurrence.
+    Freed { node: &'a [u8], entry: &'a [u8], positions: [u64; 2] },
+}
+
 struct Entry {
     position: u64,
+    last_position: u64,
     value: Box<[u8]>,
     forms: Forms,
 }
@@ -139,10 +149,11 @@ impl Rules {
         summary: &mut ListSummary,
     ) {
         let Some(first) = self.entries.get_mut(key) else {
-            self.entries.insert(key.into(), Entry { position, value: value.into(), forms });
+            self.entries.insert(key.into(), Entry { position, last_position: position, value: value.into(), forms });
             return;
         };
         first.forms.insert(forms);
+        first.last_position = position;
         summary.repeated += 1;
         if *first.value != *value {
             summary.conflicting.note(|| text(key));
@@ -193,26 +204,40 @@ impl Rules {
     }
 
     /// A slot for each node whose verdict differs from that of its parent: entries in their order, and then other holes.
-    pub(crate) fn slots(&self, summary: &mut ListSummary) -> Vec<Slot<'_>> {
+    pub(crate) fn slots(&self, summary: &mut ListSummary, note: &mut impl FnMut(Effect<'_>)) -> Vec<Slot<'_>> {
         let entries = self.entries.iter().map(|(node, entry)| (entry.position, &**node, Some(entry)));
         let others = self.exceptions.keys().filter(|node| !self.entries.contains_key(*node));
         let mut nodes: Vec<_> = entries.chain(others.map(|node| (u64::MAX, &**node, None))).collect();
         nodes.sort_unstable_by_key(|(position, node, _)| (*position, *node));
-        nodes.into_iter().filter_map(|(_, node, entry)| self.slot(node, entry, summary)).collect()
+        nodes.into_iter().filter_map(|(_, node, entry)| self.slot(node, entry, summary, note)).collect()
     }
 
-    fn slot<'a>(&'a self, node: &'a [u8], entry: Option<&'a Entry>, summary: &mut ListSummary) -> Option<Slot<'a>> {
+    fn slot<'a>(
+        &'a self,
+        node: &'a [u8],
+        entry: Option<&'a Entry>,
+        summary: &mut ListSummary,
+        note: &mut impl FnMut(Effect<'_>),
+    ) -> Option<Slot<'a>> {
         let forms_of = |entry: Option<&Entry>| entry.map_or(Forms::default(), |entry| entry.forms);
         let mut parents = steps::nodes(self.kind, node);
         parents.pop();
         let enter = |cover, parent: _| self.enter(cover, parent, forms_of(self.entries.get(parent)));
         let above = parents.into_iter().fold(Cover::default(), enter);
         let is_listed = self.enter(above, node, forms_of(entry)).is_listed();
-        match (above.shown.filter(|_| above.is_listed()), entry) {
+        let parent = above.shown.filter(|_| above.is_listed());
+        if !is_listed
+            && let Some((entry, freed)) =
+                self.entries.get_key_value(node).or_else(|| self.entries.get_key_value(parent?))
+        {
+            note(Effect::Freed { node, entry, positions: [freed.position, freed.last_position] });
+        }
+        match (parent, entry) {
             (_, Some(_)) if !is_listed => summary.freed.note(|| text(node)),
             (Some(parent), Some(entry)) => {
                 let example = || format!("{} (by {})", text(node), text(parent));
                 summary.covered.note(example);
+                note(Effect::Covered { entry: node, by: parent });
                 if self.entries.get(parent).is_some_and(|shown| shown.value != entry.value) {
                     summary.conflicting.note(example);
                 }

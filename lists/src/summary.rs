@@ -39,6 +39,35 @@ impl Tally {
     }
 }
 
+/// How one source or allowlist was read.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FileSummary {
+    /// The form that was recognised, such as "hosts file".
+    pub form: Option<&'static str>,
+    /// The entries that the file has, including repeated and covered ones.
+    pub read: Tally,
+    /// The exceptions of a source.
+    pub exceptions: Tally,
+    /// The lines that gave neither, apart from blank lines and comments.
+    pub skipped: Tally,
+    /// What may not be intended.
+    pub warnings: Vec<String>,
+}
+
+impl FileSummary {
+    /// Lines for people: the form, and how many entries were read and how many lines skipped, with an example of each.
+    pub fn lines(&self) -> Vec<String> {
+        let exceptions = (self.exceptions.count > 0).then(|| self.exceptions.line("exceptions", "rule", "rules"));
+        let lines = [
+            self.form.map(|form| format!("form: {form}")),
+            Some(self.read.line("read", "entry", "entries")),
+            exceptions,
+        ];
+        lines.into_iter().flatten().chain([self.skipped.line("skipped", "line", "lines")]).collect()
+    }
+}
+
 /// What became of the keys that were added to a list.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -82,6 +111,7 @@ impl List {
         if kind == KeyKind::Ip {
             lines.push(format!("prefixes: {}, from {entries} different entries", self.kept()));
         }
+        lines.extend_from_slice(&self.judgement.lines);
         lines
     }
 
@@ -118,6 +148,6 @@ impl List {
                 )
             }),
         ];
-        warnings.into_iter().flatten().collect()
+        warnings.into_iter().flatten().chain(self.judgement.warnings.iter().cloned()).collect()
     }
 }

@@ -58,7 +58,7 @@ def test_paths_are_not_silently_taken_for_keys(client: Client, tmp_path: Path, m
     monkeypatch.chdir(tmp_path)
     Path("allow.txt").write_text("a.example\n")
     series = client.series("paths")
-    with pytest.warns(SilhouetteWarning, match=r"pass Source\(path\)"):
+    with pytest.warns(match="has no effect"), pytest.warns(SilhouetteWarning, match=r"pass Source\(path\)"):
         series.publish_hashed(["a.example"], keys="domain", allow=["allow.txt"])
     with pytest.raises(TypeError, match="sources and keys are mixed"):
         series.publish_hashed([Source("allow.txt"), "a.example"], keys="domain")

@@ -12,6 +12,8 @@ use crate::{DecodeError, GZIP, encoding_of};
 
 /// The longest line or record of a stream, in bytes. Without a bound, a file that has no line ends would fill the memory.
 pub const MAX_LINE_BYTES: usize = 1 << 20;
+/// The longest line that can be skipped. Without a bound, an endless one would never be reported.
+const MAX_SKIPPED_BYTES: usize = 64 * MAX_LINE_BYTES;
 /// How many bytes are decoded at a time. The first block shows the encoding.
 const BLOCK_BYTES: usize = 1 << 16;
 /// Ends the files of some old programs, such as the sanctions lists of OFAC.
@@ -130,6 +132,28 @@ impl<'a> TextReader<'a> {
     /// Whether [`TextReader::peek`] has returned the end of the text.
     pub const fn has_read_all(&self) -> bool {
         self.block.is_empty()
+    }
+
+    /// Whether any bytes so far were invalid. If not, each U+FFFD in the text is the content's own.
+    pub const fn has_replaced(&self) -> bool {
+        self.has_replaced
+    }
+
+    /// Passes the rest of a line, even if it is longer than [`MAX_LINE_BYTES`].
+    ///
+    /// # Errors
+    /// As for [`TextReader::peek`], and if the line has no end within 64 times that length.
+    pub fn skip_line(&mut self) -> Result<(), DecodeError> {
+        let line = self.line;
+        for _ in 0..MAX_SKIPPED_BYTES / MAX_LINE_BYTES {
+            let (content, length) = first_line(self.peek()?);
+            let piece = if length <= MAX_LINE_BYTES { length } else { content.floor_char_boundary(MAX_LINE_BYTES) };
+            self.consume(piece)?;
+            if self.line > line {
+                return Ok(());
+            }
+        }
+        Err(DecodeError::LongLine { line })
     }
 
     /// Reads twice as much as `peek` promises, so that each byte is moved only once.

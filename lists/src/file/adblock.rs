@@ -1,6 +1,6 @@
 //! The rules of Adblock Plus and its relatives that block or free a whole domain or page.
 
-use super::line::{Line, Syntax, is_bare_name, is_comment, trim};
+use super::line::{Line, Syntax, is_bare_name, trim};
 use crate::rules::{Exception, Forms};
 
 /// Parses a rule that begins with `|` or `@@`. Only a list of URLs `has_pages`.
@@ -23,6 +23,7 @@ pub(super) fn parse(text: &str, has_pages: bool) -> Line<'_> {
         let name = ["^", "^|", "|"].iter().find_map(|end| pattern.strip_suffix(end)).filter(|name| is_bare_name(name));
         return match name {
             Some(name) if is_exception && !has("badfilter") => Line::Exception(Exception::Name, forms, name),
+            Some(name) if !has("badfilter") => Line::ExactName(forms, name),
             _ => Line::OtherRule,
         };
     };
@@ -51,17 +52,9 @@ fn is_page(pattern: &str) -> bool {
     has_path && !pattern.contains(['*', '^', '|', ' ']) && !pattern.ends_with(['=', '?', '&'])
 }
 
-/// Whether lines are an Adblock list: the first says so, or a tenth of them could be nothing else.
-pub(super) fn is_list<'a>(lines: impl Iterator<Item = &'a str>) -> bool {
-    let (mut count, mut rules) = (0_usize, 0);
-    for line in lines.map(trim).filter(|line| !line.is_empty() && !is_comment(line)) {
-        if count == 0 && is_header(line) {
-            return true;
-        }
-        count += 1;
-        rules += usize::from(line.starts_with("||") || line.starts_with("@@") || is_cosmetic(line));
-    }
-    rules * 10 > count
+/// Whether a line could be nothing but an Adblock rule.
+pub(super) fn is_rule(text: &str) -> bool {
+    (text.starts_with("||") || text.starts_with("@@") || is_cosmetic(text)) && text.contains('.')
 }
 
 pub(super) fn is_header(text: &str) -> bool {

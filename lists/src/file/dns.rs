@@ -4,8 +4,12 @@
 
 use std::net::IpAddr;
 
-use super::line::{Line, Syntax, is_number};
+use super::{
+    key::is_key,
+    line::{Line, Syntax},
+};
 use crate::{
+    KeyKind,
     host::MAX_NAME_BYTES,
     ranges::is_sink,
     rules::{Exception, Forms},
@@ -80,9 +84,31 @@ fn address_record<'a>(name: &'a str, address: &str) -> Line<'a> {
 
 /// The type of a record in capitals and the first word of its data, from the words after its name.
 fn type_and_data<'a>(mut words: impl Iterator<Item = &'a str>) -> Option<(&'static str, &'a str)> {
-    let is_ttl = |word: &str| is_number(word.trim_end_matches(['s', 'm', 'h', 'd', 'w', 'S', 'M', 'H', 'D', 'W']));
     let word = words.find(|word| !is_ttl(word) && !word.eq_ignore_ascii_case("IN"))?;
     Some((RECORD_TYPES.into_iter().find(|known| known.eq_ignore_ascii_case(word))?, words.next()?))
+}
+
+fn is_ttl(word: &str) -> bool {
+    word.starts_with(|first: char| first.is_ascii_digit())
+        && word.bytes().all(|byte| byte.is_ascii_digit() || b"smhdw".contains(&byte.to_ascii_lowercase()))
+}
+
+/// Whether a word can be the owner of a record. A URL cannot.
+fn is_owner(word: &str) -> bool {
+    word == "@" || word.chars().all(|character| character.is_alphanumeric() || "*.-_\\".contains(character))
+}
+
+fn is_zone_name(word: &str) -> bool {
+    is_owner(word) && is_key(KeyKind::Host, &format!("name.{word}"))
+}
+
+fn soa_fields(text: &str) -> impl Iterator<Item = &str> {
+    text.split([' ', '\t', '(', ')']).filter(|word| !word.is_empty())
+}
+
+/// Whether a line can continue an SOA record that has this many fields so far. It has two names, and then numbers.
+fn continues_soa(text: &str, fields: usize) -> bool {
+    (fields..).zip(soa_fields(text)).all(|(index, word)| if index < 2 { is_owner(word) } else { is_ttl(word) })
 }
 
 /// What the earlier lines of a response policy zone say about the following ones.
@@ -92,8 +118,8 @@ pub(super) struct Zone {
     origin: String,
     /// The zone's own name, which ends every complete name and is not part of its rule.
     apex: Option<String>,
-    /// Whether a record in parentheses continues.
-    is_open: bool,
+    /// If an SOA record in parentheses continues, the number of its fields so far.
+    open_fields: Option<usize>,
     /// The name of the latest rule.
     name: String,
 }
@@ -105,33 +131,41 @@ impl Zone {
             "A" | "AAAA" => data.parse::<IpAddr>().is_ok(),
             kind => matches!(kind, "CNAME" | "SOA"),
         });
-        text.starts_with("$TTL") || text.starts_with("$ORIGIN") || is_record && !text.starts_with("local-data:")
+        text.starts_with("$TTL")
+            || text.starts_with("$ORIGIN")
+            || is_record && text.split_whitespace().take(1).all(is_owner)
     }
 
     /// Parses the next line, which must not be trimmed. `None` if it is neither a record nor a directive.
     pub(super) fn parse(&mut self, text: &str) -> Option<Line<'_>> {
         let text = text.split(';').next().unwrap_or(text).trim_start_matches('\u{feff}');
-        let was_open = self.is_open;
         let mut words = text.split_whitespace();
-        let owner = match words.clone().next()? {
-            _ if was_open => {
-                self.is_open = !text.contains(')');
-                return Some(Line::Comment);
-            }
+        let first = words.clone().next()?;
+        if let Some(fields) = self.open_fields.take().filter(|fields| continues_soa(text, *fields)) {
+            self.open_fields = (!text.contains(')')).then(|| fields + soa_fields(text).count());
+            return Some(Line::Comment);
+        }
+        let owner = match first {
             "$TTL" => return Some(Line::Comment),
             "$ORIGIN" => {
-                self.origin = Some(self.complete(words.nth(1)?)).filter(|origin| origin.len() <= MAX_NAME_BYTES)?;
-                return Some(Line::Comment);
+                let origin = words.nth(1).filter(|origin| *origin == "." || is_zone_name(origin))?;
+                self.origin = Some(self.complete(origin)).filter(|origin| origin.len() <= MAX_NAME_BYTES)?;
+                let is_outside = |apex: &String| !format!(".{}", self.origin).ends_with(&format!(".{apex}"));
+                let leaves_zone = self.apex.as_ref().is_some_and(|apex| is_outside(apex) || !origin.ends_with('.'));
+                return Some(if leaves_zone { Line::OtherZone } else { Line::Comment });
             }
             // A record without a name adds to the one before it.
             _ if text.starts_with([' ', '\t']) && type_and_data(words.clone()).is_some() => None,
-            _ => words.next().filter(|owner| !owner.starts_with('#')),
+            _ => Some(words.next().filter(|owner| is_owner(owner))?),
         };
         let (kind, data) = type_and_data(words)?;
-        self.is_open = kind == "SOA" && text.contains('(') && !text.contains(')');
+        if kind == "SOA" && text.contains('(') && !text.contains(')') {
+            self.open_fields =
+                Some(soa_fields(text).skip_while(|word| !word.eq_ignore_ascii_case("SOA")).skip(1).count());
+        }
         let name = Some(self.complete(owner.unwrap_or("@"))).filter(|name| name.len() <= 2 * MAX_NAME_BYTES)?;
-        if kind == "SOA" {
-            self.apex = Some(name.clone());
+        if kind == "SOA" && self.apex.replace(name.clone()).is_some_and(|earlier| earlier != name) {
+            return Some(Line::OtherZone);
         }
         if owner.is_none() || matches!(kind, "SOA" | "NS" | "TXT") {
             return Some(Line::Comment);

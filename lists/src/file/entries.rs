@@ -3,26 +3,32 @@
 mod addresses;
 mod hosts;
 
-use std::collections::BTreeMap;
-
-pub(super) use hosts::Form;
+use hosts::Context;
+use silhouette_text::TextReader;
 
 use super::{
-    FileError, FileSummary,
-    finding::{Finding, Source, excerpt},
+    error::FileError,
+    finding::{Finding, Findings, Source, excerpt},
+    form::Form,
+    key::is_key,
     line,
 };
 use crate::{
-    KeyKind, ListBuilder, SpillError, Tally,
-    builder::range_of,
+    FileSummary, KeyKind, ListBuilder, SpillError, Tally,
     key::hex_digits,
     rules::{Exception, Forms},
 };
 
 /// An Adblock list with this many rules for whole domains is read, however many other rules it has.
 const ENOUGH_DOMAIN_RULES: u64 = 10;
+/// A source is a filter, which has exceptions of its own, if one in this many entries is a blocking rule. A feed has none.
+const LINES_PER_OWN_RULE: u64 = 10;
 /// A file is refused if it has more ranges than one in this many lines. Fewer are stray lines, and get a warning.
 const LINES_PER_STRAY_RANGE: u64 = 100;
+/// A shorter file may still have this many, up to a tenth of its lines. The page `192.0.2.7/1` looks like a range.
+const FEW_STRAY_RANGES: u64 = 3;
+/// No bucket has room for a longer value beside its key and its proof.
+const MAX_VALUE_BYTES: usize = 65_000;
 /// URLs among `text` get a warning from one in this many keys on. Lists of passwords have a few.
 const KEYS_PER_STRAY_URL: u64 = 10;
 /// A value gets a warning from this length on, if it is also far longer than most. A usual bucket has about as many bytes.
@@ -46,10 +52,14 @@ pub(super) struct Entries<'a> {
     builder: &'a mut ListBuilder,
     parse_value: ParseValue<'a>,
     pub(super) form: Form,
+    context: Context,
+    /// Whether U+FFFD may stand for bytes that are not UTF-8.
+    has_replaced_bytes: bool,
+    first_invalid_value: Option<FileError>,
     read: Tally,
     exceptions: Tally,
     skipped: Tally,
-    findings: BTreeMap<Finding, Tally>,
+    findings: Findings,
     /// The normal form of the latest hexadecimal key. Its memory serves all of them.
     digits: Vec<u8>,
     /// The length of the first hexadecimal key.
@@ -62,22 +72,37 @@ pub(super) struct Entries<'a> {
 
 impl<'a> Entries<'a> {
     pub(super) fn new(builder: &'a mut ListBuilder, role: Role, parse_value: ParseValue<'a>) -> Self {
+        builder.begin_file();
         Self {
             kind: builder.kind(),
             role,
             builder,
             parse_value,
-            form: Form::default(),
+            form: Form::Plain,
+            context: Context::default(),
+            has_replaced_bytes: false,
+            first_invalid_value: None,
             read: Tally::default(),
             exceptions: Tally::default(),
             skipped: Tally::default(),
-            findings: BTreeMap::new(),
+            findings: Findings::default(),
             digits: Vec::new(),
             hex_length: None,
             value_bytes: 0,
             longest_value: None,
             warnings: Vec::new(),
         }
+    }
+
+    /// Notes whether the text so far was valid UTF-8, including its next line. Returns whether there is such a line.
+    pub(super) fn prepare_for(&mut self, text: &mut TextReader<'_>) -> Result<bool, FileError> {
+        let has_more = !text.peek()?.is_empty();
+        self.has_replaced_bytes = text.has_replaced();
+        Ok(has_more)
+    }
+
+    fn is_damaged(&self, text: &str) -> bool {
+        self.has_replaced_bytes && text.contains(char::REPLACEMENT_CHARACTER)
     }
 
     /// Adds the entries of a whole line.
@@ -103,11 +128,15 @@ impl<'a> Entries<'a> {
     }
 
     /// Adds the entry of a row, whose key is the text of `source`.
-    pub(super) fn add_field(&mut self, source: Source<'_>, value: Option<&str>) -> Result<(), FileError> {
-        let value = value.map(|value| self.value(source, value)).transpose()?.unwrap_or_default();
+    pub(super) fn add_field(
+        &mut self,
+        source: Source<'_>,
+        value: Option<&str>,
+        is_among_urls: bool,
+    ) -> Result<(), FileError> {
+        let Some(value) = value.map_or(Some(Vec::new()), |value| self.value(source, value)) else { return Ok(()) };
         let key = line::trim(source.text);
         match self.kind {
-            _ if key.is_empty() => self.reject(Finding::Invalid, source),
             KeyKind::Text => self.add_text(source, &value)?,
             KeyKind::Hex => {
                 if !self.try_add_hash(source, key, &value)? {
@@ -115,22 +144,36 @@ impl<'a> Entries<'a> {
                 }
             }
             KeyKind::Ip => self.add_range(source, key, &value),
-            KeyKind::Host | KeyKind::Domain | KeyKind::Url => self.add_field_of_hosts(source, &value)?,
+            KeyKind::Host | KeyKind::Domain | KeyKind::Url => self.add_field_of_hosts(source, &value, is_among_urls)?,
         }
         Ok(())
     }
 
-    fn value(&mut self, source: Source<'_>, text: &str) -> Result<Vec<u8>, FileError> {
-        let value = (self.parse_value)(text).map_err(|problem| FileError::Value { line: source.line, problem })?;
+    /// The bytes of a row's value. If it is bad, this rejects the row.
+    fn value(&mut self, source: Source<'_>, text: &str) -> Option<Vec<u8>> {
+        let parsed = match (self.parse_value)(text) {
+            _ if self.is_damaged(text) => Err(Finding::NotUtf8),
+            Ok(value) if value.len() > MAX_VALUE_BYTES => Err(Finding::LongValue),
+            Ok(value) => Ok(value),
+            Err(problem) => {
+                self.first_invalid_value.get_or_insert(FileError::Value { line: source.line, problem });
+                Err(Finding::InvalidValue)
+            }
+        };
+        let value = parsed.map_err(|finding| self.reject(finding, source)).ok()?;
         self.value_bytes += value.len() as u64;
         if value.len() > self.longest_value.as_ref().map_or(NOTABLE_VALUE_BYTES, |(bytes, _)| *bytes) {
             self.longest_value = Some((value.len(), source.to_string()));
         }
-        Ok(value)
+        Some(value)
     }
 
     fn add_text(&mut self, source: Source<'_>, value: &[u8]) -> Result<(), SpillError> {
         let key = source.text;
+        if self.is_damaged(key) {
+            self.reject(Finding::NotUtf8, source);
+            return Ok(());
+        }
         self.add_normal(key, key.as_bytes(), Forms::PLAIN, value)?;
         if key.trim().len() < key.len() {
             self.note(Finding::Blanks, source);
@@ -142,11 +185,11 @@ impl<'a> Entries<'a> {
         Ok(())
     }
 
-    /// Adds `HASH` or `HASH:COUNT` if it is valid, and says whether it is.
+    /// Adds `HASH` or `HASH:COUNT` if its hash is valid, and says whether it is.
     fn try_add_counted_hash(&mut self, source: Source<'_>, text: &str) -> Result<bool, FileError> {
         Ok(match line::hash_and_count(text) {
             Some((hash, count)) if is_key(self.kind, hash) => {
-                let count = self.value(source, count)?;
+                let Some(count) = self.value(source, count) else { return Ok(true) };
                 self.try_add_hash(source, hash, &count)?
             }
             Some(_) => false,
@@ -189,7 +232,7 @@ impl<'a> Entries<'a> {
     }
 
     pub(super) fn note(&mut self, finding: Finding, source: Source<'_>) {
-        self.findings.entry(finding).or_default().note(|| source.to_string());
+        self.findings.note(finding, source);
     }
 
     pub(super) fn warn(&mut self, warning: Option<String>) {
@@ -198,11 +241,13 @@ impl<'a> Entries<'a> {
 
     pub(super) fn finish(mut self) -> Result<FileSummary, FileError> {
         self.check()?;
-        if self.count(Finding::UrlAsText) * KEYS_PER_STRAY_URL < self.read.count {
-            self.findings.remove(&Finding::UrlAsText);
+        self.builder.end_file(self.context.rules * LINES_PER_OWN_RULE > self.read.count);
+        let form = Some(if self.form.suits(self.kind) { self.form } else { Form::Plain }.name());
+        if self.findings.count(Finding::UrlAsText) * KEYS_PER_STRAY_URL < self.read.count {
+            self.findings.forget(Finding::UrlAsText);
         }
         let Self { kind, read, exceptions, skipped, findings, value_bytes, longest_value, mut warnings, .. } = self;
-        warnings.extend(findings.iter().filter_map(|(finding, tally)| finding.warning(tally, kind)));
+        warnings.extend(findings.warnings(kind));
         let stands_out = |(bytes, _): &(usize, _)| *bytes as u64 * read.count > NOTABLE_VALUE_FACTOR * value_bytes;
         warnings.extend(longest_value.filter(stands_out).map(|(bytes, row)| {
             format!(
@@ -210,37 +255,33 @@ impl<'a> Entries<'a> {
                  only the keys"
             )
         }));
-        Ok(FileSummary { read, exceptions, skipped, warnings })
-    }
-
-    fn count(&self, finding: Finding) -> u64 {
-        self.findings.get(&finding).map_or(0, |tally| tally.count)
+        Ok(FileSummary { form, read, exceptions, skipped, warnings })
     }
 
     /// Refuses a file of which too little was read.
-    fn check(&self) -> Result<(), FileError> {
-        let example = |finding| self.findings.get(&finding).and_then(|tally| tally.example.clone()).unwrap_or_default();
-        let (invalid, ranges) = (self.count(Finding::Invalid), self.count(Finding::Range));
-        let others = self.count(Finding::OtherRule) + self.count(Finding::PageRule);
+    fn check(&mut self) -> Result<(), FileError> {
+        let (kind, findings) = (self.kind, &self.findings);
+        let count = |finding: &Finding| findings.count(*finding);
+        let (invalid, ranges) = (Finding::OF_BAD_ROWS.iter().map(count).sum(), count(&Finding::Range));
+        let others = count(&Finding::OtherRule) + count(&Finding::PageRule);
         let valid = self.read.count + self.exceptions.count;
-        if ranges * LINES_PER_STRAY_RANGE > valid + self.skipped.count {
-            Err(FileError::Ranges { count: ranges, example: example(Finding::Range) })
-        } else if invalid > valid {
-            Err(FileError::MostlyInvalid { kind: self.kind, invalid, valid, example: example(Finding::Invalid) })
+        let lines = valid + self.skipped.count;
+        if ranges > (lines / LINES_PER_STRAY_RANGE).max(FEW_STRAY_RANGES.min(lines / 10)) {
+            Err(FileError::Ranges { count: ranges, example: findings.example(Finding::Range) })
+        } else if invalid > valid || count(&Finding::NotAString) >= valid.max(1) {
+            let commonest = Finding::OF_BAD_ROWS.into_iter().max_by_key(count).unwrap_or(Finding::Invalid);
+            Err(match (commonest, self.first_invalid_value.take()) {
+                (Finding::Invalid, _) => {
+                    FileError::MostlyInvalid { kind, invalid, valid, example: findings.example(commonest) }
+                }
+                (Finding::InvalidValue, Some(error)) => error,
+                (Finding::NotAString, _) => FileError::JsonObjects,
+                _ => FileError::MostlyUnreadable(findings.warning(commonest, kind)),
+            })
         } else if others > self.read.count && self.read.count < ENOUGH_DOMAIN_RULES {
             Err(FileError::FewDomainRules { domains: self.read.count, others })
         } else {
             Ok(())
         }
-    }
-}
-
-/// Whether a text in a file is surely meant as a key of this kind.
-pub(super) fn is_key(kind: KeyKind, text: &str) -> bool {
-    match kind {
-        KeyKind::Text => !text.is_empty(),
-        KeyKind::Hex => hex_digits(text).is_some(),
-        KeyKind::Ip => range_of(text.as_bytes()).is_ok(),
-        KeyKind::Host | KeyKind::Domain | KeyKind::Url => hosts::normal_form(kind, text).is_some(),
     }
 }

@@ -40,6 +40,14 @@ pub enum FileError {
          `jq -r '[.. | .[\"{0}\"]? // empty] | flatten[]' FILE >keys.txt`"
     )]
     JsonField(String),
+    /// The content is JSON with objects, several of whose fields have keys.
+    #[error("{}; there are keys in {others} too, so repeat that with >> for each that belongs to the list", Self::JsonField(.first.clone()))]
+    JsonFields {
+        /// The most likely field.
+        first: String,
+        /// The other fields, in quotes and separated by commas.
+        others: String,
+    },
     /// The content begins as a JSON array, but is not one.
     #[error("line {line}: the JSON array is invalid or incomplete; check that the download succeeded")]
     BrokenJson {
@@ -115,6 +123,9 @@ pub enum FileError {
         /// The first invalid line.
         example: String,
     },
+    /// Most rows cannot be read for another reason than their keys. The text names the first, and that reason.
+    #[error("most rows cannot be read; {0}")]
+    MostlyUnreadable(String),
     /// The file has a form that suits another kind of key. The text names the form and the kind.
     #[error("most lines are not valid for --keys {kind}, since this looks like {form}")]
     OtherKind {

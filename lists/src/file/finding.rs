@@ -1,6 +1,6 @@
 //! What can be remarkable about a line, and the warning that it leads to.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use crate::{KeyKind, Tally};
 
@@ -31,8 +31,16 @@ pub(super) fn excerpt(text: &str) -> String {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finding {
     Invalid,
+    NotUtf8,
+    LongLine,
+    OpenQuote,
+    NotAString,
+    InvalidValue,
+    LongValue,
+    ExceptionInCell,
     Range,
     OtherRule,
+    OtherException,
     PageRule,
     OtherRecord,
     JoinedList,
@@ -53,17 +61,58 @@ pub(super) enum Finding {
     Titles,
     UnevenRow,
     LongRow,
+    SplitAtBlanks,
+    TakenForTitles,
+    TakenForComment,
+    AboveTitles,
+}
+
+/// How often each finding occurred in a file.
+#[derive(Default)]
+pub(super) struct Findings(BTreeMap<Finding, Tally>);
+
+impl Findings {
+    pub(super) fn note(&mut self, finding: Finding, place: impl fmt::Display) {
+        self.0.entry(finding).or_default().note(|| place.to_string());
+    }
+
+    pub(super) fn forget(&mut self, finding: Finding) {
+        self.0.remove(&finding);
+    }
+
+    pub(super) fn count(&self, finding: Finding) -> u64 {
+        self.0.get(&finding).map_or(0, |tally| tally.count)
+    }
+
+    /// Where it first occurred.
+    pub(super) fn example(&self, finding: Finding) -> String {
+        self.0.get(&finding).and_then(|tally| tally.example.clone()).unwrap_or_default()
+    }
+
+    pub(super) fn warning(&self, finding: Finding, kind: KeyKind) -> String {
+        let (example, advice) = (self.example(finding), finding.advice(kind));
+        match self.count(finding) {
+            0 | 1 => format!("{example}: {advice}"),
+            count => format!("{example} and {} more: {advice}", count - 1),
+        }
+    }
+
+    pub(super) fn warnings(&self, kind: KeyKind) -> Vec<String> {
+        self.0.keys().map(|finding| self.warning(*finding, kind)).collect()
+    }
 }
 
 impl Finding {
-    /// The warning about the lines of a tally.
-    pub(super) fn warning(self, tally: &Tally, kind: KeyKind) -> Option<String> {
-        let (example, advice) = (tally.example.as_ref()?, self.advice(kind));
-        Some(match tally.count {
-            1 => format!("{example}: {advice}"),
-            count => format!("{example} and {} more: {advice}", count - 1),
-        })
-    }
+    /// What makes a row bad. Such a row is skipped, and only a file of mostly bad rows is refused.
+    pub(super) const OF_BAD_ROWS: [Self; 7] = [
+        Self::Invalid,
+        Self::NotUtf8,
+        Self::LongLine,
+        Self::OpenQuote,
+        Self::NotAString,
+        Self::InvalidValue,
+        Self::LongValue,
+    ];
 
     const fn advice(self, kind: KeyKind) -> &'static str {
         match self {
@@ -75,6 +124,20 @@ impl Finding {
                     "skipped, since this is not a name with a dot, an IP address or a URL"
                 }
             },
+            Self::NotUtf8 => "skipped, since this is not valid UTF-8; save the file as UTF-8",
+            Self::LongLine => "skipped, since the line is longer than 1 MiB",
+            Self::OpenQuote => "skipped, since a quote is never closed",
+            Self::NotAString => "skipped, since this item is not a valid string",
+            Self::InvalidValue => "skipped, since its value does not fit --value-type",
+            Self::LongValue => {
+                "skipped, since its value is too long for a lookup; to list the key, give --column only the keys"
+            }
+            Self::ExceptionInCell => {
+                "skipped, since a row among URLs may not free others; if that is meant, put the rule into a file for --allow"
+            }
+            Self::OtherException => {
+                "skipped, since this rule does not free a whole domain in all cases; write @@||NAME^"
+            }
             Self::Range => "skipped, since ranges of addresses (CIDR) need a list of their own, with --keys ip",
             Self::OtherRule if matches!(kind, KeyKind::Url) => {
                 "skipped, since this Adblock rule does not block a whole domain or page in all cases"
@@ -89,10 +152,7 @@ impl Finding {
             }
             Self::Subdomains => "this rule covers subdomains, but only the name itself is listed; use --keys domain",
             Self::Page => "the whole host is listed, not just this URL; to list only the page, use --keys url",
-            Self::Fragment => {
-                "the whole site is listed, since what follows # is not part of a key; to leave the site out, put its name into \
-                 a file for --allow"
-            }
+            Self::Fragment => "the whole site is listed, since what follows # is not part of a key",
             Self::AllowedPage => "the whole host is freed, not just this URL; if that is not meant, remove the line",
             Self::RealAddress => "the name is listed and the address is not; to list the addresses, use --column 1",
             Self::Redirected => {
@@ -116,6 +176,10 @@ impl Finding {
             Self::Titles => "this looks like a title, but is read as a key; to skip it, give --column that title",
             Self::UnevenRow => "the row has a different number of fields than most, so its columns may be shifted",
             Self::LongRow => "a quoted field continues in the next line; if a quote is missing, rows are lost",
+            Self::SplitAtBlanks => "the lines are split at blanks; if each whole line is a key, omit --column",
+            Self::TakenForTitles => "this is taken for the titles, and is not looked up",
+            Self::TakenForComment => "this is taken for a comment, and is not looked up",
+            Self::AboveTitles => "this is above the titles, and is not looked up",
         }
     }
 }

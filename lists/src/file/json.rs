@@ -4,22 +4,21 @@ use serde_json::{Deserializer, value::RawValue};
 use silhouette_text::TextReader;
 
 use super::{
-    FileError,
-    entries::{Entries, is_key},
-    finding::Source,
+    entries::Entries,
+    error::FileError,
+    finding::{Finding, Source},
+    key::is_key,
     line::is_number,
 };
 use crate::KeyKind;
 
-/// How many strings of a document show which field has the keys.
-const SAMPLE_STRINGS: usize = 20_000;
 /// How many different fields are considered.
 const MAX_FIELDS: usize = 100;
 
-/// The name of the field that seems to have the keys, from the beginning of a document with objects.
-pub(super) fn key_field(mut text: &str, kind: KeyKind) -> Option<String> {
+/// A refusal that names the fields that seem to have the keys, from the beginning of a document with objects.
+pub(super) fn key_fields(mut text: &str, kind: KeyKind) -> Option<FileError> {
     let (mut field, mut counts) = (None, Vec::<(String, usize)>::new());
-    for _ in 0..SAMPLE_STRINGS {
+    loop {
         text = &text[text.find('"').unwrap_or(text.len())..];
         let mut strings = Deserializer::from_str(text).into_iter::<String>();
         let Some(Ok(string)) = strings.next() else { break };
@@ -43,11 +42,10 @@ pub(super) fn key_field(mut text: &str, kind: KeyKind) -> Option<String> {
     // Feeds put the key before the link to their own page about it, which is valid a little more often.
     let most = counts.iter().map(|(_, count)| *count).max()?;
     let is_plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
-    counts
-        .into_iter()
-        .find(|(_, count)| count * 5 >= most * 4)
-        .map(|(name, _)| name)
-        .filter(|name| is_plain(name) && most > 1)
+    counts.retain(|(name, count)| is_plain(name) && *count > 1);
+    let (first, _) = counts.remove(counts.iter().position(|(_, count)| count * 5 >= most * 4)?);
+    let others = counts.iter().map(|(name, _)| format!("\"{name}\"")).collect::<Vec<_>>().join(", ");
+    Some(if others.is_empty() { FileError::JsonField(first) } else { FileError::JsonFields { first, others } })
 }
 
 /// Whether a text is a JSON array, and does not only begin with a bracket, as Adblock lists and some words do.
@@ -74,21 +72,18 @@ pub(super) fn read(text: &mut TextReader<'_>, entries: &mut Entries<'_>) -> Resu
 }
 
 fn read_item(text: &mut TextReader<'_>, entries: &mut Entries<'_>) -> Result<(), FileError> {
+    entries.prepare_for(text)?;
     let (line, rest) = (text.line(), text.peek()?);
-    if rest.starts_with(['{', '[']) {
-        return Err(FileError::JsonObjects);
-    }
     let Some(Ok(item)) = Deserializer::from_str(rest).into_iter::<&RawValue>().next() else {
         return Err(FileError::BrokenJson { line });
     };
     let (json, length) = (item.get(), item.get().len());
-    match json.as_bytes().first() {
-        Some(b'"') => {
-            let string: String = serde_json::from_str(json).map_err(|_| FileError::BrokenJson { line })?;
-            entries.add_line(Source { line, text: &string })?;
+    match serde_json::from_str::<String>(json) {
+        Ok(string) => entries.add_line(Source { line, text: &string })?,
+        Err(_) if matches!(json.as_bytes(), [b'-' | b'0'..=b'9', ..]) => {
+            entries.add_line(Source { line, text: json })?;
         }
-        Some(b'-' | b'0'..=b'9') => entries.add_line(Source { line, text: json })?,
-        _ => return Err(FileError::JsonObjects),
+        Err(_) => entries.reject(Finding::NotAString, Source { line, text: json }),
     }
     Ok(text.consume(length)?)
 }

@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use super::{adblock, dns};
 use crate::{
     key::hex_digits,
     ranges::is_sink,
@@ -34,6 +33,8 @@ pub(super) enum Line<'a> {
     Comment,
     /// One name, address or URL, which is not checked yet.
     Plain(&'a str),
+    /// An Adblock rule for one name without those below it, which only a list of hosts can express.
+    ExactName(Forms, &'a str),
     /// A line of a hosts file. The names are separated by blanks.
     Hosts { address: IpAddr, names: &'a str },
     /// A rule for domains and all names below them, or for a page. dnsmasq separates names with slashes.
@@ -48,6 +49,8 @@ pub(super) enum Line<'a> {
     OtherRule,
     /// A rule of a DNS server that does not block a name.
     OtherRecord,
+    /// The start of a second DNS zone, or another directive that changes how the following names are completed.
+    OtherZone,
     /// A range of addresses.
     Range,
     /// None of the above.
@@ -69,51 +72,7 @@ impl Syntax {
     }
 }
 
-/// What decides the meaning of a line, besides its text.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Dialect {
-    /// In an Adblock list, whatever is not a name is a pattern for URLs.
-    pub(super) is_adblock: bool,
-    /// Whether the list keeps the paths of URLs.
-    pub(super) has_pages: bool,
-    /// Whether a spreadsheet has ended every line with separators. Otherwise a final comma may belong to a URL.
-    pub(super) has_empty_columns: bool,
-}
-
 impl<'a> Line<'a> {
-    pub(super) fn parse(text: &'a str, dialect: Dialect) -> Self {
-        let text = trim(text);
-        let first = text.split_whitespace().next().unwrap_or_default();
-        // `##.banner` hides an element on every site, but in other files it is a comment.
-        let hides_element = adblock::is_cosmetic(first) && !first.trim_start_matches('#').is_empty();
-        if hides_element && (dialect.is_adblock || !is_comment(text)) {
-            return Self::OtherRule;
-        }
-        if unquote(text).is_empty() || is_comment(text) || adblock::is_header(text) {
-            return Self::Comment;
-        }
-        if let Some(rule) = dns::dnsmasq(first) {
-            return rule;
-        }
-        let is_url =
-            first.split('#').next().is_some_and(|start| start.contains('/')) && !is_range(without_comment(text));
-        let has_fragment = is_url && !without_separate_comment(text).contains([' ', '\t']);
-        let text = if has_fragment { without_separate_comment(text) } else { without_comment(text) };
-        let keeps_end = is_url && dialect.has_pages && !dialect.has_empty_columns && !text.starts_with('"');
-        let text = if keeps_end { text } else { unquote(text) };
-        if text.starts_with('|') || text.starts_with("@@") {
-            return adblock::parse(text, dialect.has_pages);
-        }
-        match dns::unbound(text).unwrap_or_else(|| Self::words(text)) {
-            Self::Plain(url) if dialect.has_pages && url.contains("://") && !url.contains(['*', '^', '$']) => {
-                Self::Plain(url)
-            }
-            Self::Plain(name) if dialect.is_adblock && !is_bare_name(name) => Self::OtherRule,
-            Self::Subtree(Syntax::Wildcard, _) | Self::Invalid if dialect.is_adblock => Self::OtherRule,
-            line => line,
-        }
-    }
-
     /// The rule for a name that may begin with a wildcard.
     pub(super) fn named(word: &'a str) -> Self {
         match WILDCARDS.iter().find_map(|wildcard| word.strip_prefix(wildcard)) {
@@ -124,7 +83,7 @@ impl<'a> Line<'a> {
     }
 
     /// Parses a line without its comment, or a field of a table.
-    fn words(text: &'a str) -> Self {
+    pub(super) fn words(text: &'a str) -> Self {
         if is_range(text) {
             return Self::Range;
         }
@@ -150,7 +109,7 @@ pub(super) fn is_bare_name(text: &str) -> bool {
 }
 
 /// Whether a text begins with `192.0.2.0/24`, or with two addresses of which the first is not that of a hosts file.
-fn is_range(text: &str) -> bool {
+pub(super) fn is_range(text: &str) -> bool {
     let Some((first, rest)) = text.split_once(['/', '-', ' ', '\t']) else { return false };
     let Ok(address) = first.parse::<IpAddr>() else { return false };
     let second = rest.trim_start_matches(['-', ' ', '\t']).split_whitespace().next().unwrap_or_default();
@@ -159,6 +118,20 @@ fn is_range(text: &str) -> bool {
     } else {
         !is_sink(address) && second.parse::<IpAddr>().is_ok()
     }
+}
+
+/// The URL of a line, if its path has spaces. A count or a comment may follow it, but no second URL.
+pub(super) fn url_with_spaces(text: &str) -> Option<&str> {
+    let url = without_count(unquote(without_separate_comment(text)));
+    let (start, rest) = url.split_once(' ')?;
+    let (scheme, place) = start.split_once("://")?;
+    let is_one_url = !url.contains('\t') && !rest.contains("://");
+    (is_one_url && scheme.chars().all(char::is_alphabetic) && place.contains(['/', '?'])).then_some(url)
+}
+
+/// The text before a final blank and number.
+pub(super) fn without_count(text: &str) -> &str {
+    text.rsplit_once([' ', '\t']).filter(|(_, count)| is_number(count)).map_or(text, |(entry, _)| entry.trim_end())
 }
 
 /// Whether a name in a hosts file is about the computer itself.
@@ -191,13 +164,18 @@ pub(super) fn is_comment(text: &str) -> bool {
     matches!(text.as_bytes(), [b'#' | b'!' | b';', ..] | [b'/', b'/', ..])
 }
 
+/// The trimmed lines of a text that are neither blank nor comments.
+pub(super) fn significant_lines(text: &str) -> impl Iterator<Item = &str> {
+    silhouette_text::lines(text).map(trim).filter(|text| !text.is_empty() && !is_comment(text))
+}
+
 /// The text before its comment. Only `#` needs no blank before it, since URLs contain the other marks.
 pub(super) fn without_comment(text: &str) -> &str {
     without_separate_comment(text.split('#').next().unwrap_or(text))
 }
 
 /// The text before a comment that follows a blank. A URL keeps its fragment.
-fn without_separate_comment(text: &str) -> &str {
+pub(super) fn without_separate_comment(text: &str) -> &str {
     let comment = text.match_indices([' ', '\t']).find(|(at, _)| is_comment(&text[at + 1..]));
     comment.map_or(text, |(at, _)| &text[..at]).trim_end()
 }

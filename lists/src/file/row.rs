@@ -5,6 +5,9 @@ use silhouette_text::{first_line, split_before};
 /// As a separator, this stands for any run of spaces and tabs. Such tables have no quotes.
 pub(super) const BLANKS: u8 = b' ';
 
+/// A row with more fields of several lines has stray quotes. Without a bound, each bad line could be searched to the end of the file.
+const MAX_LONG_FIELDS: usize = 16;
+
 /// The fields of a row, with the line in which it begins.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Row {
@@ -12,14 +15,21 @@ pub(super) struct Row {
     pub(super) fields: Vec<String>,
     /// How many line breaks its quoted fields have.
     pub(super) line_breaks: usize,
+    /// Whether a quote is closed in a later line, and in the middle of a field. Then that quote belongs to another row.
+    has_stray_quote: bool,
 }
 
 impl Row {
+    /// Like [`Row::read`], but also `None` if a quote is closed only by that of a later row.
+    pub(super) fn read_sound(&mut self, text: &str, separator: u8) -> Option<usize> {
+        self.read(text, separator).filter(|_| !self.has_stray_quote)
+    }
+
     /// Replaces the fields with those at the beginning of a text, in the memory that they already have. Returns the
     /// length of the row with its line end, or `None` if a quote is never closed.
-    pub(super) fn read(&mut self, text: &str, separator: u8) -> Option<usize> {
-        let (mut rest, mut width) = (text, 0);
-        self.line_breaks = 0;
+    fn read(&mut self, text: &str, separator: u8) -> Option<usize> {
+        let (mut rest, mut width, mut long_fields) = (text, 0, 0);
+        (self.line_breaks, self.has_stray_quote) = (0, false);
         if separator == BLANKS {
             let (line, length) = first_line(text);
             line.split_whitespace().for_each(|word| self.next_field(&mut width).push_str(word));
@@ -33,7 +43,13 @@ impl Row {
             let (plain, end) = split_before(rest, [separator, b'\r', b'\n']);
             field.push_str(plain);
             if !quoted.is_empty() {
-                self.line_breaks += silhouette_text::lines(quoted).count() - 1;
+                let line_breaks = silhouette_text::lines(quoted).count() - 1;
+                self.line_breaks += line_breaks;
+                self.has_stray_quote |= line_breaks > 0 && !plain.trim().is_empty();
+                long_fields += usize::from(line_breaks > 0);
+                if long_fields > MAX_LONG_FIELDS {
+                    return None;
+                }
             }
             match end.strip_prefix(char::from(separator)) {
                 // Some feeds, such as those of abuse.ch, put a blank between quoted fields.
@@ -67,6 +83,11 @@ impl Row {
         self.fields.iter().filter(|field| !field.trim().is_empty()).count()
     }
 
+    /// Two fields with a mark between them, as a range of addresses is written.
+    pub(super) fn joined(&self, first: usize, mark: char, second: usize) -> Option<String> {
+        Some(format!("{}{mark}{}", self.fields.get(first)?.trim(), self.fields.get(second)?.trim()))
+    }
+
     /// The only field with this title.
     pub(super) fn position(&self, title: &str) -> Option<usize> {
         let plain = |title: &str| title.trim().trim_start_matches('#').to_lowercase();
@@ -82,6 +103,26 @@ pub(super) fn rows(mut text: &str, mut line: usize, separator: u8) -> impl Itera
         let length = row.read(text, separator).filter(|&length| length > 0)?;
         (text, line) = (&text[length..], line + row.line_breaks + 1);
         Some(row)
+    })
+}
+
+/// Like [`rows`], but skips lines with stray quotes, and cuts rows to `max_bytes`.
+pub(super) fn sound_rows(
+    mut text: &str,
+    mut line: usize,
+    separator: u8,
+    max_bytes: usize,
+) -> impl Iterator<Item = Row> {
+    std::iter::from_fn(move || {
+        while let (_, line_length @ 1..) = first_line(text) {
+            let mut row = Row { line, ..Row::default() };
+            if let Some(length) = row.read_sound(&text[..text.floor_char_boundary(max_bytes)], separator) {
+                (text, line) = (&text[length.max(line_length)..], line + row.line_breaks + 1);
+                return Some(row);
+            }
+            (text, line) = (&text[line_length..], line + 1);
+        }
+        None
     })
 }
 

@@ -159,7 +159,8 @@ fn encodings_are_decoded_and_latin_1_in_a_comment_is_harmless() {
     for content in [utf16, gzipped(b"a.example\n"), latin_1.to_vec(), gzipped(latin_1)] {
         assert!(value(&try_read(content, Host, "").expect("it is a list"), "a.example").is_some());
     }
-    assert_refused(b"one\ngr\xf6\xdfe\n", Text, "", "line 2 is not valid UTF-8");
+    assert_refused(b"one\ngr\xf6\xdfe\n\xe9t\xe9\n", Text, "", "save the file as UTF-8");
+    assert_read("one\n\u{fffd}\n", Text, "", &["one", "\u{fffd}"], &[]);
 }
 
 #[test]
@@ -207,7 +208,7 @@ fn rows_that_may_be_misread_give_a_warning_or_an_error() {
     assert_read("n,url\n1,a\n2,b\n3,\n", Text, "url", &["a", "b"], &["line 4 (\"3,\"): skipped"]);
     assert_read("url,n\na,\"1\nb,2\"\nc,3\n", Text, "url", &["a", "c"], &["rows are lost"]);
     assert_read("a  1\nb  2\n", Text, "1", &["a", "b"], &["split at blanks"]);
-    assert_refused("# note\nurl,n\na,1\nb,\"2\nc,3\n", Text, "url", "line 4: a quote is never closed");
+    assert_refused("# note\nurl,n\na,1\nb,\"2\nand\n", Text, "url", "line 4: a quote is never closed");
     let error = read_file(HASHES.as_bytes(), Hex, None, |_| Err("not a date".to_owned())).expect_err("it is a count");
     assert_eq!(error.to_string(), "line 1: not a date");
 }
@@ -264,7 +265,7 @@ fn a_fault_at_the_end_of_a_long_file_is_an_error_with_its_line() {
     let (lines, rows, items) = (long_file("", "\r\n"), long_file("\"a\nb\",", "\n"), long_file("\"", "\",\n"));
     assert_refused(format!("{rows}\"open,7\n"), Hex, "2", "line 8001: a quote is never closed");
     assert_refused(format!("[{items}\"cu"), Text, "", "line 4001: the JSON array is invalid or incomplete");
-    assert_refused([lines.as_bytes(), b"\xe9\n"].concat(), Text, "", "line 4001 is not valid UTF-8");
+    assert_refused([lines.as_bytes(), b"\xc3"].concat(), Text, "", "line 4001 ends in the middle of a character");
     let packed = gzipped(&lines.as_bytes()[..3 << 20]);
     assert_refused(&packed[..packed.len() - 1], Hex, "", "may be incomplete");
     let file = try_read(format!("{lines}what?\n"), Hex, "").expect("one line is invalid");
@@ -276,7 +277,7 @@ fn an_endless_line_is_refused_within_bounded_memory() {
     for (start, columns, message) in [
         ("ab\n", "", "line 2 is longer than 1 MiB"),
         ("ab,1\ncd,2\n", "1", "line 3 is longer than 1 MiB"),
-        ("ab,1\ncd,2\n\"", "1", "line 3: a quote is never closed"),
+        ("ab,1\ncd,2\n\"", "1", "line 3 is longer than 1 MiB"),
         ("[\"ab\",\n\"", "", "line 2: the JSON array is invalid"),
     ] {
         let (content, columns) = (start.as_bytes().chain(io::repeat(b'a')), columns.parse::<Columns>().ok());

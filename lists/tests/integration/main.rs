@@ -2,4 +2,7 @@
 
 mod files;
 mod key_columns;
+mod odd_lines;
+mod outcome;
+mod reach;
 mod sources;

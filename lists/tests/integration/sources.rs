@@ -5,11 +5,9 @@ use std::{fs, path::Path};
 use proptest::prelude::*;
 use serde_json::Value;
 use silhouette_fuzz::{config, disturbed, within};
-use silhouette_lists::{
-    Allowlist, Columns, FileError, KeyKind,
-    KeyKind::{Domain, Hex, Host, Ip, Text, Url},
-    List,
-};
+use silhouette_lists::KeyKind::{Domain, Hex, Host, Ip, Text, Url};
+
+use crate::outcome::{Outcome, allowing, read, refusal, table, try_read};
 
 const ZONE: &str = "$TTL 2h\n@ IN SOA localhost. root.localhost. ( 1 ; serial\n  6h 1h\n  1w 2h )\n  IN NS localhost.\n\
                     ; blocked\na.example CNAME .\n*.a.example 300 IN CNAME . ; all\nb.example in cname *.\n\
@@ -20,64 +18,6 @@ const UNBOUND: &str = "server:\n  local-zone: \"a.example.\" always_nxdomain # a
 const RANGES: &str = "; a feed\n192.0.2.0/25 ; SBL1\n198.51.100.10 - 198.51.100.20\n203.0.113.0/255.255.255.252\n\
                       010.001.002.000\t010.001.002.255\t24\n2001:db8:8::/45\n[2001:db8::1]:443\n::ffff:10.9.0.0/112\n";
 const URLS: &str = "https://a.example/x,\nhttp://b.example/%7Euser/?id=7 # kit\nc.example/d/1\n";
-
-struct Outcome {
-    list: List,
-    warnings: Vec<String>,
-}
-
-/// Reads an allowlist and some sources, each with its columns unless those are empty.
-fn try_read(kind: KeyKind, allowlist: &[u8], sources: &[(&[u8], &str)]) -> Result<Outcome, FileError> {
-    let (allowlist, summary) =
-        Allowlist::new(kind).map_err(FileError::Random)?.read_file(allowlist, None, |_| Ok(()))?;
-    let (mut builder, mut warnings) = (allowlist.into_builder(), summary.warnings);
-    for (content, columns) in sources {
-        let columns = (!columns.is_empty()).then(|| columns.parse::<Columns>()).transpose()?;
-        let summary;
-        (builder, summary) = builder.read_file(*content, columns.as_ref(), |value| Ok(value.into()), |_| Ok(()))?;
-        warnings.extend(summary.warnings);
-    }
-    let list = builder.finish()?;
-    warnings.extend(list.warnings());
-    Ok(Outcome { list, warnings })
-}
-
-fn read(kind: KeyKind, content: &str) -> Outcome {
-    allowing(kind, content, "")
-}
-
-fn allowing(kind: KeyKind, content: &str, allowlist: &str) -> Outcome {
-    try_read(kind, allowlist.as_bytes(), &[(content.as_bytes(), "")]).expect(content)
-}
-
-fn table(kind: KeyKind, content: &str, columns: &str) -> Outcome {
-    try_read(kind, b"", &[(content.as_bytes(), columns)]).expect(content)
-}
-
-fn refusal(kind: KeyKind, content: &str) -> String {
-    try_read(kind, b"", &[(content.as_bytes(), "")]).err().expect(content).to_string()
-}
-
-impl Outcome {
-    fn has(&self, key: &str) -> bool {
-        self.list.vartime_find(key.as_bytes()).expect(key).is_some()
-    }
-
-    /// Checks the verdicts of keys that are separated by blanks.
-    #[track_caller]
-    fn lists(self, listed: &str, unlisted: &str) -> Self {
-        assert_eq!(listed.split_whitespace().find(|key| !self.has(key)), None, "not listed; {:?}", self.warnings);
-        assert_eq!(unlisted.split_whitespace().find(|key| self.has(key)), None, "listed; {:?}", self.warnings);
-        self
-    }
-
-    /// Checks that the warnings contain these texts, one each.
-    #[track_caller]
-    fn warns(self, parts: &[&str]) {
-        let are_expected = self.warnings.iter().zip(parts).all(|(warning, part)| warning.contains(part));
-        assert!(are_expected && self.warnings.len() == parts.len(), "{:?}", self.warnings);
-    }
-}
 
 #[test]
 fn a_url_lists_its_page_and_not_its_host() {
@@ -141,7 +81,7 @@ fn an_allowlist_frees_keys_of_every_kind() {
         .warns(&["put @@ before it"]);
     allowing(Domain, "a.example\n", "https://a.example/page\n")
         .lists("", "a.example")
-        .warns(&["the whole host is freed"]);
+        .warns(&["the whole host is freed", "leaves the names below it listed"]);
     let mixed = "@@||a.example^\n*.b.example\n*.c.example\nserver=/d.example/#\n";
     allowing(Domain, "a.example\nx.b.example\nx.c.example\nd.example\ne.example\n", mixed)
         .lists("e.example", "a.example x.b.example x.c.example d.example")
@@ -230,7 +170,8 @@ fn ranges_are_read_in_all_usual_notations() {
     read(Ip, "192.0.2.0 255.255.255.0\n").lists("192.0.2.255", "192.0.3.0").warns(&[]);
     read(Ip, "::ffff:0:0/96\n").lists("", "192.0.2.1").warns(&[]);
     read(Ip, "192.0.2.7/24\n").lists("192.0.2.0", "").warns(&["not the first of its range"]);
-    read(Ip, "0.0.0.0/0\n").lists("255.255.255.255", "::1").warns(&["every address"]);
+    read(Ip, "0.0.0.0/0\n").lists("255.255.255.255", "::1").warns(&["wider than a /8"]);
+    allowing(Ip, "192.0.2.1\n", "0.0.0.0/0\n").warns(&["every address"]);
     for line in ["7", "192.0.2", "192.0.2.010", "192.0.2.9-192.0.2.1", "192.0.2.0/33", "192.0.2.1-::1", "a.example"]
         .into_iter()
         .chain(["192.0.2.0/24 Amber", "192.0.2.0/0.0.0.255", "0.0.0.0 192.0.2.1"])
@@ -290,6 +231,9 @@ fn json_with_objects_is_refused_with_the_field_that_has_the_keys() {
         let message = refusal(kind, &content);
         assert!(message.contains(&format!("jq -r '[.. | .[\"{field}\"]? // empty] | flatten[]'")), "{message}");
     }
+    let families =
+        r#"[{"v4": "10.0.0.0/8"}, {"v4": "192.0.2.0/24"}, {"v6": "2001:db8::/48"}, {"v6": "2001:db8:1::/48"}]"#;
+    assert!(refusal(Ip, families).contains("there are keys in \"v6\" too"));
 }
 
 #[test]
@@ -306,7 +250,12 @@ fn a_value_that_is_far_longer_than_most_is_named() {
 
 #[test]
 fn sample_files_give_their_recorded_answers() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples-2");
+    check_samples("tests/samples-2");
+    check_samples("tests/samples-3");
+}
+
+fn check_samples(folder: &str) {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let content = |name: &str| fs::read(folder.join(name)).expect(name);
     let answers: Value = serde_json::from_slice(&content("ANSWERS.json")).expect("it is JSON");
     for answer in answers["files"].as_array().expect("there are files") {
@@ -314,18 +263,25 @@ fn sample_files_give_their_recorded_answers() {
         let all = |field: &str| answer[field].as_array().into_iter().flatten().filter_map(Value::as_str);
         let (name, column) = (text("file"), answer.get("column").map(Value::to_string).unwrap_or_default());
         let sources: Vec<_> = [name].into_iter().chain(all("also")).map(content).collect();
-        let sources: Vec<_> = sources.iter().map(|source| (&source[..], column.as_str())).collect();
+        let sources: Vec<_> = sources.iter().map(|source| (&source[..], column.trim_matches('"'))).collect();
+        let kind = text("keys").parse().expect("a kind");
+        if let Some(before) = answer["before"].as_str() {
+            try_read(kind, b"", &[(&content(before), sources[0].1)]).expect(before).warns(&[]);
+        }
         let allowlist = answer["allow"].as_str().map(content).unwrap_or_default();
         let is_right = |outcome: &Outcome| {
             all("must_find").chain(all("must_find_as_typed")).all(|key| outcome.has(key))
                 && !all("must_not_find").any(|key| outcome.has(key))
         };
-        let is_expected = match (text("expect"), try_read(text("keys").parse().expect("a kind"), &allowlist, &sources))
-        {
+        let is_expected = match (text("expect"), try_read(kind, &allowlist, &sources)) {
             (expected, Err(_)) => expected.ends_with("refuse"),
             ("read", Ok(outcome)) => is_right(&outcome),
             ("read quietly", Ok(outcome)) => is_right(&outcome) && outcome.warnings.is_empty(),
-            ("read, warn or refuse", Ok(outcome)) => is_right(&outcome) || !outcome.warnings.is_empty(),
+            ("cheap or warn", Ok(outcome)) => !outcome.warnings.is_empty(),
+            ("name", Ok(outcome)) => outcome.warnings.concat().contains(text("must_name")),
+            ("read, warn or refuse" | "read or warn", Ok(outcome)) => {
+                is_right(&outcome) || !outcome.warnings.is_empty()
+            }
             (_, Ok(_)) => false,
         };
         assert!(is_expected, "{name}");

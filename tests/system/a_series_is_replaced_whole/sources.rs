@@ -49,6 +49,20 @@ async fn short_fingerprints_are_raised_with_a_warning_if_an_exception_lies_withi
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_row_that_doubles_the_cost_gets_a_warning_but_a_longer_list_does_not() -> Result<()> {
+    let publisher = Publisher::new().await?;
+    let (rows, flags) = (|count| domains(0..count).replace('\n', ",x\n"), "--keys text --column 1,2");
+    publisher.publish(&rows(2_000), flags).await?.succeeded()?;
+    let odd = format!("{}odd.example,{}\n", rows(2_000), "v".repeat(60_000));
+    for (content, is_warned) in [(odd, true), (rows(20_000), false)] {
+        let planned = publisher.publish(&content, &format!("{flags} --dry-run")).await?;
+        ensure!(planned.code == 0 && planned.stderr.contains("costs far more") == is_warned, "{planned:?}");
+    }
+    publisher.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_source_that_fails_is_empty_or_has_halved_is_named_and_replaces_nothing() -> Result<()> {
     let publisher = Publisher::new().await?;
     let (key, _) = publisher.keygen("list.key").await?;

@@ -93,7 +93,9 @@ impl Publisher {
                 plan.fingerprint_bytes()
             ));
         }
-        if let Some(warning) = plan.padding_warning() {
+        let costs_more =
+            in_service(&earlier).and_then(Round::manifest).and_then(|manifest| plan.cost_warning(&manifest));
+        for warning in plan.padding_warning().into_iter().chain(costs_more) {
             self.warn(&warning);
         }
         let specs = plan.parts().into_iter().map(|size| self.spec_of(size, &limits));

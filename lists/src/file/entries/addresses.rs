@@ -14,8 +14,7 @@ impl Entries<'_> {
         let text = line::trim(source.text);
         let entry = line::unquote(line::without_comment(text));
         if !line::is_comment(text) && !entry.is_empty() {
-            let counted = entry.rsplit_once([' ', '\t']).filter(|(_, count)| line::is_number(count));
-            self.add_range(source, counted.map_or(entry, |(range, _)| range.trim_end()), b"");
+            self.add_range(source, line::without_count(entry), b"");
         }
     }
 
@@ -26,7 +25,7 @@ impl Entries<'_> {
             Role::Allowlist => self.builder.allow_range(range),
         }
         self.read.note(|| excerpt(text));
-        if range.is_everything() {
+        if range.is_everything() && self.role == Role::Allowlist {
             self.note(Finding::Everything, source);
         } else if range.has_host_bits(text) {
             self.note(Finding::HostBits, source);

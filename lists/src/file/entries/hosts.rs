@@ -1,86 +1,107 @@
 //! The entries and exceptions of a list of hosts, domains or URLs.
 
-use std::{borrow::Cow, iter, net::IpAddr};
+use std::iter;
 
 use super::{Entries, Role};
 use crate::{
     KeyKind, SpillError,
     file::{
         adblock,
+        dialect::Dialect,
         dns::Zone,
         finding::{Finding, Source, excerpt},
-        line::{self, Dialect, Line, Syntax},
+        form::Form,
+        key::{normal_form, page_of},
+        line::{self, Line, Syntax},
     },
     ranges::is_sink,
     rules::{Exception, Forms},
 };
 
-/// How many lines at the beginning of a file are searched for those of a zone.
-const ZONE_SAMPLE_LINES: usize = 1_000;
-
-/// What the other lines of a file say about the meaning of each.
+/// What the other lines of a file say about each, whatever its form is.
 #[derive(Default)]
-pub(in crate::file) struct Form {
-    pub(in crate::file) dialect: Dialect,
+pub(super) struct Context {
+    /// The number of blocking rules of Adblock or of a DNS server so far.
+    pub(super) rules: u64,
     /// Whether an Adblock list has begun after other entries.
     is_joined: bool,
     /// Whether dnsmasq blocks some names. Otherwise the names that it forwards are the list.
     blocks_names: bool,
-    pub(in crate::file) zone: Option<Zone>,
-}
-
-impl Form {
-    /// The form of the file that has this beginning.
-    pub(in crate::file) fn of(beginning: &str, kind: KeyKind) -> Self {
-        let lines = || silhouette_text::lines(beginning).map(line::trim).filter(|text| !line::is_comment(text));
-        let is_blocking = |text| matches!(Line::parse(text, Dialect::default()), Line::Subtree(Syntax::Dnsmasq, _));
-        let dialect = Dialect {
-            is_adblock: adblock::is_list(lines()),
-            has_pages: kind == KeyKind::Url,
-            has_empty_columns: lines().all(|text| text.is_empty() || text.ends_with([',', ';'])),
-        };
-        Self {
-            dialect,
-            is_joined: false,
-            blocks_names: lines().filter(|text| text.contains("=/")).any(is_blocking),
-            zone: lines().take(ZONE_SAMPLE_LINES).any(Zone::has_line).then(Zone::default),
-        }
-    }
+    has_empty_columns: bool,
+    zone: Zone,
 }
 
 impl Entries<'_> {
+    /// Takes note of the beginning of a file that has an entry or a rule in each line.
+    pub(in crate::file) fn preview(&mut self, beginning: &str) {
+        let lines = || line::significant_lines(beginning);
+        let is_blocking = |text| matches!(Dialect::default().parse(text), Line::Subtree(Syntax::Dnsmasq, _));
+        self.context.blocks_names = lines().filter(|text| text.contains("=/")).any(is_blocking);
+        self.context.has_empty_columns =
+            lines().filter(|text| text.ends_with([',', ';'])).count() * 2 > lines().count();
+    }
+
     pub(super) fn add_line_of_hosts(&mut self, source: Source<'_>) -> Result<(), SpillError> {
         let text = line::trim(source.text);
-        if adblock::is_header(text) && !self.form.dialect.is_adblock {
-            // Lists are often joined. But one row of a feed must not turn all further URLs into patterns.
-            self.form.is_joined = self.kind != KeyKind::Url;
+        if adblock::is_header(text) && self.form != Form::Adblock {
+            self.context.is_joined = true;
             if self.read.count > 0 {
                 self.note(Finding::JoinedList, source);
             }
         }
-        let is_among_rules = self.form.dialect.is_adblock || self.form.is_joined && !text.contains("://");
-        // Owners mix rules, wildcards and URLs in their allowlists.
-        let is_adblock = is_among_rules && self.role == Role::Source;
-        let dialect = Dialect { is_adblock, has_pages: self.kind == KeyKind::Url, ..self.form.dialect };
-        let mut zone = self.form.zone.take();
-        let line = zone.as_mut().and_then(|zone| zone.parse(source.text)).unwrap_or_else(|| Line::parse(text, dialect));
-        if line == Line::OtherRule && text.starts_with("*.") && line::is_bare_name(&text[2..]) {
+        let mut line = self.dialect_of(text).parse(text);
+        let is_unknown = matches!(line, Line::Invalid | Line::OtherRule);
+        if (self.form == Form::Zone || is_unknown && Zone::has_line(text)) && self.try_add_record(source)? {
+            return Ok(());
+        }
+        if line == Line::Invalid && self.form != Form::LabelledUrls {
+            // A word after a final slash is a label.
+            line = line::url_with_spaces(text).filter(|url| !url.contains("/ ")).map_or(line, Line::Plain);
+        } else if line == Line::OtherRule && text.strip_prefix("*.").is_some_and(line::is_bare_name) {
             self.note(Finding::JoinedList, source);
         }
-        self.add_hosts(source, line, b"")?;
-        self.form.zone = zone;
-        Ok(())
+        self.add_hosts(source, line, b"")
     }
 
-    pub(super) fn add_field_of_hosts(&mut self, source: Source<'_>, value: &[u8]) -> Result<(), SpillError> {
-        let (key, dialect) =
-            (line::trim(source.text), Dialect { has_pages: self.kind == KeyKind::Url, ..Dialect::default() });
+    fn dialect_of(&self, text: &str) -> Dialect {
+        let has_pages = self.kind == KeyKind::Url;
+        // Lists are often joined. But one line of a feed must not turn its URLs or wildcards into patterns.
+        let is_joined = self.context.is_joined && (self.form != Form::Wildcards || self.context.rules > 0);
+        let is_among_rules = self.form == Form::Adblock || is_joined && !has_pages && !text.contains("://");
+        Dialect {
+            // Owners mix rules, wildcards and URLs in their allowlists.
+            is_adblock: is_among_rules && self.role == Role::Source,
+            has_pages,
+            has_empty_columns: self.context.has_empty_columns,
+        }
+    }
+
+    /// Adds a line if it belongs to a DNS zone, and says whether it does.
+    fn try_add_record(&mut self, source: Source<'_>) -> Result<bool, SpillError> {
+        let mut zone = std::mem::take(&mut self.context.zone);
+        let added = zone.parse(source.text).map(|line| self.add_hosts(source, line, b"")).transpose()?;
+        self.context.zone = zone;
+        self.context.rules += u64::from(added.is_some());
+        Ok(added.is_some())
+    }
+
+    pub(super) fn add_field_of_hosts(
+        &mut self,
+        source: Source<'_>,
+        value: &[u8],
+        is_among_urls: bool,
+    ) -> Result<(), SpillError> {
+        let key = line::trim(source.text);
         // A URL may have blanks in its path.
         let line = if key.contains("://") && !key.starts_with(['|', '@']) {
             Line::Plain(key)
         } else {
-            Line::parse(key, dialect)
+            self.dialect_of(key).parse(key)
         };
+        if is_among_urls && self.role == Role::Source && matches!(line, Line::Exception(..)) {
+            self.reject(Finding::ExceptionInCell, source);
+            return Ok(());
+        }
         self.add_hosts(source, line, value)
     }
 
@@ -101,12 +122,19 @@ impl Entries<'_> {
                 self.add_hosts(source, Line::named(name), value)?;
                 self.note(Finding::Redirected, source);
             }
-            Line::Forwarded(names) if self.form.blocks_names => {
+            Line::Forwarded(names) if self.context.blocks_names => {
                 self.add_hosts(source, Line::Exception(Exception::FromParents, Forms::PLAIN, names), value)?;
                 self.note(Finding::Forwarded, source);
             }
             Line::Forwarded(names) => self.add_hosts(source, Line::Subtree(Syntax::Dnsmasq, names), value)?,
+            Line::ExactName(forms, name) if is_source && self.kind == KeyKind::Host => {
+                self.context.rules += 1;
+                self.add_each(source, iter::once(name), |entries, name| {
+                    entries.try_add_host(source, name, forms, value)
+                })?;
+            }
             Line::Subtree(syntax, names) if is_source => {
+                self.context.rules += u64::from(syntax != Syntax::Wildcard);
                 let add = |entries: &mut Self, name: &str| entries.try_add_host(source, name, syntax.forms(), value);
                 if self.add_each(source, names_of(names, syntax.forms()), add)? && self.kind == KeyKind::Host {
                     self.note(Finding::Subdomains, source);
@@ -123,8 +151,10 @@ impl Entries<'_> {
                     |entries: &mut Self, name: &str| Ok(entries.try_add_exception(source, name, exception, forms));
                 self.add_each(source, names_of(names, forms), add)?;
             }
-            Line::OtherRule if is_source && adblock::blocks_page(source.text) => self.reject(Finding::PageRule, source),
-            Line::OtherRule => self.reject(Finding::OtherRule, source),
+            Line::OtherRule | Line::ExactName(..) if !is_source => self.reject(Finding::OtherException, source),
+            Line::OtherRule if adblock::blocks_page(source.text) => self.reject(Finding::PageRule, source),
+            Line::OtherZone => self.note(Finding::JoinedList, source),
+            Line::OtherRule | Line::ExactName(..) => self.reject(Finding::OtherRule, source),
             Line::OtherRecord => self.reject(Finding::OtherRecord, source),
             Line::Range => self.reject(Finding::Range, source),
             Line::Invalid => self.reject(Finding::Invalid, source),
@@ -204,37 +234,4 @@ impl Entries<'_> {
 fn names_of(names: &str, forms: Forms) -> impl Iterator<Item = &str> {
     let most = if forms == Forms::PLAIN { usize::MAX } else { 1 };
     names.splitn(most, '/').map(|name| name.trim_start_matches(['*', '.']))
-}
-
-/// The normal form of a text in a file, if the text is surely meant as a host or URL.
-///
-/// A parser of URLs also finds a host in a title such as `domain`, in an e-mail address, and in a rank such as `7`, and
-/// it reads `192.000.002.010` as octal.
-pub(super) fn normal_form(kind: KeyKind, text: &str) -> Option<Cow<'_, [u8]>> {
-    let text = without_full_mask(text);
-    let normal = kind.normal_form(text.as_bytes()).ok()?;
-    let host = str::from_utf8(normal.split(|byte| *byte == b'/').next()?).ok()?;
-    let (authority, is_url) = (text.split(['/', '?']).next().unwrap_or(text), text.contains("://"));
-    let is_meant = match host.parse() {
-        Ok(IpAddr::V4(_)) => is_url || authority.split(':').next() == Some(host),
-        _ => host.contains(['.', ':']) && (is_url || !authority.contains('@')),
-    };
-    // The reader replaces bytes that are not UTF-8, and no browser would ask for the result.
-    (is_meant && (kind != KeyKind::Url || !text.contains(char::REPLACEMENT_CHARACTER))).then_some(normal)
-}
-
-/// `192.0.2.1/32` is an address, and not a page.
-fn without_full_mask(text: &str) -> &str {
-    match text.split_once('/') {
-        Some((address, "32" | "128")) if address.parse::<IpAddr>().is_ok() => address,
-        _ => text,
-    }
-}
-
-/// What follows the host of a URL and the slash after it.
-fn page_of(typed: &str) -> &str {
-    let typed = without_full_mask(typed);
-    let rest = typed.split_once("://").filter(|(scheme, _)| !scheme.contains('/')).map_or(typed, |(_, rest)| rest);
-    let page = &rest[rest.find(['/', '?', '#']).unwrap_or(rest.len())..];
-    page.strip_prefix('/').unwrap_or(page)
 }

@@ -3,17 +3,21 @@
 //! Unlike entries, such keys keep their order and their repeats, and an invalid one is kept for the lookup to report. They are
 //! private, so messages give lines and columns, and quote nothing but usual titles.
 
-use std::{collections::HashSet, fmt, net::IpAddr};
+use std::{collections::HashSet, fmt};
 
-use super::{Columns, SAMPLE_ROWS, Table, is_title};
-use crate::{
-    FileError, KeyKind,
-    file::{
-        form, json, line,
-        row::{BLANKS, Row},
-    },
-    ranges,
+use silhouette_text::{InvalidBytes, TextReader};
+
+use super::{
+    columns::Columns,
+    document::refuse_documents,
+    error::FileError,
+    finding::{Finding, Findings},
+    json,
+    row::{BLANKS, Row},
+    selection::{RowKind, Selection},
+    table::{SAMPLE_ROWS, Table, is_sink, is_title},
 };
+use crate::KeyKind;
 
 /// The keys in one column of a table.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -43,10 +47,10 @@ impl fmt::Debug for KeyColumn {
 /// # Errors
 /// If the text is not a table, lacks the column, or has a row without a key.
 pub fn read_key_column(text: &str, kind: KeyKind, columns: &Columns) -> Result<KeyColumn, FileError> {
-    match form::refuse_documents(text) {
+    match refuse_documents(text) {
         // A single row may well contain a word such as "error".
         Ok(()) | Err(FileError::ErrorMessage(_)) if json::is_array(text, true) => Err(FileError::JsonColumn),
-        Ok(()) | Err(FileError::ErrorMessage(_)) => Table::detect(text, kind).read_keys(columns),
+        Ok(()) | Err(FileError::ErrorMessage(_)) => Table::detect(text, kind).read_keys(text, columns),
         Err(error) => Err(error),
     }
 }
@@ -90,56 +94,35 @@ pub fn wrong_column_warning(text: &str, kind: Option<KeyKind>, keys: &[Vec<u8>])
 }
 
 impl Table<'_> {
-    fn read_keys(&self, columns: &Columns) -> Result<KeyColumn, FileError> {
-        let Some(first) = self.first_row() else {
-            let has_text = !self.body.trim().is_empty() || !self.comments.trim().is_empty();
-            let warning = has_text.then(|| "no row with a key was found".to_owned());
+    fn read_keys(&self, text: &str, columns: &Columns) -> Result<KeyColumn, FileError> {
+        let columns = Columns { value: None, ..columns.clone() };
+        let Some(selection) = Selection::of(self, &columns, || self.describe_without_keys())? else {
+            let warning = (!text.trim().is_empty()).then(|| "no row with a key was found".to_owned());
             return Ok(KeyColumn { keys: Vec::new(), warnings: Vec::from_iter(warning) });
         };
-        let columns = Columns { value: None, ..columns.clone() };
-        let layout = self.select(first, &columns, || self.describe_without_keys())?;
-        let mut doubts = Doubts::default();
-        if let Some(title) = first.fields.get(layout.key) {
-            if layout.may_be_title {
-                doubts.note(
-                    first.line,
-                    "this looks like a title, but is looked up; to skip it, give --column that title",
-                );
-            } else if layout.is_guessed_title && !is_title(title) {
-                doubts.note(first.line, "this is taken for the titles, and is not looked up");
+        let mut text = TextReader::new(text.as_bytes(), InvalidBytes::Refuse, |_| Ok(()))?;
+        let (mut row, mut keys, mut findings) = (Row::default(), Vec::new(), Findings::default());
+        while let Some(kind) = selection.next_row(&mut text, &mut row)? {
+            let (line, key) = (row.line, row.fields.get(selection.key).map_or("", String::as_str));
+            let mut note = |finding| findings.note(finding, format_args!("line {line}"));
+            match kind {
+                RowKind::Entry => {
+                    keys.push((line, key.to_owned()));
+                    selection.doubts(&row).for_each(note);
+                }
+                RowKind::BlankOrComment if row.fields.len() == self.width && self.is_typical(key) => {
+                    note(Finding::TakenForComment);
+                }
+                RowKind::Titles if selection.guessed_titles_line.is_some() && !is_title(key) => {
+                    note(Finding::TakenForTitles);
+                }
+                RowKind::AboveTitles => note(Finding::AboveTitles),
+                RowKind::BlankOrComment | RowKind::Titles => {}
+                RowKind::Bad(Finding::OpenQuote) => return Err(FileError::OpenQuote { line }),
+                RowKind::Bad(_) => return Err(FileError::NoKey { line }),
             }
         }
-        if self.separator == BLANKS && self.kind == KeyKind::Text {
-            doubts.note(first.line, "the lines are split at blanks; if each whole line is a key, omit --column");
-        }
-        let (mut rest, mut row, mut keys) = (self.body, Row::default(), Vec::new());
-        let mut line = silhouette_text::lines(self.comments).count() + 1;
-        while !rest.is_empty() {
-            rest = &rest[row.read(rest, self.separator).ok_or(FileError::OpenQuote { line })?..];
-            if self.has_no_entry(&row) {
-                if row.fields.len() == self.width && row.fields.get(layout.key).is_some_and(|key| self.is_typical(key))
-                {
-                    doubts.note(line, "this is taken for a comment, and is not looked up");
-                }
-            } else if layout.titles_line.is_some_and(|titles_line| line < titles_line) {
-                doubts.note(line, "this is above the titles, and is not looked up");
-            } else if layout.titles_line != Some(line) {
-                let key = row.fields.get(layout.key).filter(|key| !line::trim(key).is_empty());
-                keys.push((line, key.ok_or(FileError::NoKey { line })?.clone()));
-                if row.fields.len() != self.width && (self.separator != BLANKS || self.kind == KeyKind::Text) {
-                    doubts.note(
-                        line,
-                        "the row has a different number of fields than most, so its columns may be shifted",
-                    );
-                }
-                if row.line_breaks > 0 {
-                    doubts
-                        .note(line, "a quoted field continues in the next line; if a quote is missing, rows are lost");
-                }
-            }
-            line += row.line_breaks + 1;
-        }
-        Ok(KeyColumn { keys, warnings: doubts.warnings() })
+        Ok(KeyColumn { keys, warnings: findings.warnings(self.kind) })
     }
 
     /// Whether most fields of a column pass a test, apart from the first row of several, which may have titles.
@@ -166,31 +149,5 @@ impl Table<'_> {
             self.key_column().map_or_else(|| "and a title or number".to_owned(), |index| self.column_name(index));
         let noun = if self.width == 1 { "column" } else { "columns" };
         format!("a table of {} {noun}; select the keys with --column {choice}", self.width)
-    }
-}
-
-/// Whether a field is the address with which a hosts file blocks the names after it.
-pub(super) fn is_sink(field: &str) -> bool {
-    field.trim().parse::<IpAddr>().is_ok_and(ranges::is_sink)
-}
-
-/// What is remarkable about some rows, each with its first line and the number of further ones.
-#[derive(Default)]
-struct Doubts(Vec<(&'static str, usize, usize)>);
-
-impl Doubts {
-    fn note(&mut self, line: usize, doubt: &'static str) {
-        match self.0.iter_mut().find(|(known, ..)| *known == doubt) {
-            Some((.., more)) => *more += 1,
-            None => self.0.push((doubt, line, 0)),
-        }
-    }
-
-    fn warnings(self) -> Vec<String> {
-        let warning = |(doubt, line, more)| match more {
-            0 => format!("line {line}: {doubt}"),
-            _ => format!("line {line} and {more} more: {doubt}"),
-        };
-        self.0.into_iter().map(warning).collect()
     }
 }

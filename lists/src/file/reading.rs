@@ -1,0 +1,118 @@
+//! Decides the form of a file, and hands its lines, rows or items to the entries.
+
+use std::io::{self, Read};
+
+use silhouette_text::{InvalidBytes, MAX_LINE_BYTES, ReadProgress, TextReader, first_line};
+
+use super::{
+    advice,
+    columns::Columns,
+    document::refuse_documents,
+    entries::Entries,
+    error::FileError,
+    finding::{Finding, Source},
+    form::Form,
+    json,
+    range_columns::RangeColumns,
+    row::Row,
+    selection::{RowKind, Selection},
+    table::Table,
+};
+use crate::{FileSummary, KeyKind};
+
+pub(super) fn read(
+    content: impl Read,
+    columns: Option<&Columns>,
+    mut entries: Entries<'_>,
+    on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
+) -> Result<FileSummary, FileError> {
+    let kind = entries.kind;
+    // Old lists have comments in Latin-1. A key or value with a replaced character is skipped.
+    let mut text = TextReader::new(content, InvalidBytes::Replace, on_progress)?;
+    let beginning = text.peek()?.to_owned();
+    refuse_documents(&beginning).map_err(|error| match error {
+        FileError::JsonObjects => json::key_fields(&beginning, kind).unwrap_or(error),
+        error => error,
+    })?;
+    entries.form = match columns {
+        _ if json::is_array(&beginning, text.has_read_all()) => Form::JsonArray,
+        Some(_) => Form::Table,
+        None => Form::of_lines(&beginning),
+    };
+    match (entries.form, columns) {
+        (Form::JsonArray, Some(_)) => return Err(FileError::JsonColumn),
+        (Form::JsonArray, None) => json::read(&mut text, &mut entries)?,
+        (_, Some(columns)) => read_table(&Table::detect(&beginning, kind), columns, &mut text, &mut entries)?,
+        (_, None) => return read_lines(&beginning, &mut text, entries),
+    }
+    entries.finish()
+}
+
+/// Reads a file that should have an entry or a rule in each line.
+fn read_lines(beginning: &str, text: &mut TextReader<'_>, mut entries: Entries<'_>) -> Result<FileSummary, FileError> {
+    let (kind, form) = (entries.kind, entries.form);
+    let has_rules = kind.has_hosts() && matches!(form, Form::Adblock | Form::Zone);
+    let table = Some(Table::detect(beginning, kind)).filter(|table| !has_rules && table.has_columns());
+    if kind == KeyKind::Text {
+        entries.warn(advice::text_warning(beginning, form, table.as_ref()));
+    } else if let Some(table) = table.as_ref().filter(|table| table.is_certain()) {
+        return Err(FileError::NeedsColumn(table.describe()));
+    }
+    entries.preview(beginning);
+    while entries.prepare_for(text)? {
+        let (line, (content, length)) = (text.line(), first_line(text.peek()?));
+        // If even the first line is too long, nothing shows that this is a list, and `consume` refuses it.
+        if length > MAX_LINE_BYTES && line > 1 {
+            entries.reject(Finding::LongLine, Source { line, text: content });
+            text.skip_line()?;
+        } else {
+            entries.add_line(Source { line, text: content })?;
+            text.consume(length)?;
+        }
+    }
+    entries.finish().map_err(|error| match (error, table) {
+        (FileError::MostlyInvalid { .. }, Some(table)) if table.key_column().is_some() => {
+            FileError::NeedsColumn(table.describe())
+        }
+        // Ranges in columns of their own need more than another kind.
+        (FileError::Ranges { .. }, Some(table)) if table.has_ranges() => FileError::NeedsColumn(table.describe()),
+        (error @ FileError::MostlyInvalid { .. }, _) => advice::other_kind(beginning, form, kind).unwrap_or(error),
+        (error, _) => error,
+    })
+}
+
+fn read_table(
+    table: &Table<'_>,
+    columns: &Columns,
+    text: &mut TextReader<'_>,
+    entries: &mut Entries<'_>,
+) -> Result<(), FileError> {
+    let Some(mut selection) = Selection::of(table, columns, || table.describe())? else {
+        // Without a sound row, a quote below the comments must be open.
+        let has_quote = text.peek()?[table.comments.len()..].contains('"');
+        return if text.has_read_all() && !has_quote { Ok(()) } else { Err(FileError::NoRows) };
+    };
+    let (key, mut row) = (selection.key, Row::default());
+    let mut ranges = RangeColumns::of(table, key);
+    selection.value = selection.value.filter(|value| !ranges.has_ranges || *value != key + 1);
+    let has_urls =
+        table.kind == KeyKind::Url || table.most(|row| row.fields.get(key).is_some_and(|key| key.contains("://")));
+
+    while let Some(kind) = selection.next_row(text, &mut row)? {
+        entries.prepare_for(text)?;
+        let (line, whole) = (row.line, || row.fields.join(&char::from(table.separator).to_string()));
+        match kind {
+            RowKind::BlankOrComment => {}
+            RowKind::AboveTitles | RowKind::Titles => entries.skip(Source { line, text: &whole() }),
+            RowKind::Bad(finding) => entries.reject(finding, Source { line, text: &whole() }),
+            RowKind::Entry => {
+                let range = ranges.read(&row);
+                let source = Source { line, text: range.as_ref().unwrap_or(&row.fields[key]) };
+                selection.doubts(&row).for_each(|finding| entries.note(finding, source));
+                entries.add_field(source, selection.value.map(|index| row.fields[index].as_str()), has_urls)?;
+            }
+        }
+    }
+    entries.warn(ranges.warning());
+    Ok(())
+}

@@ -120,12 +120,14 @@ impl ListPlan {
             * self.planner.list.kind().chances()
     }
 
-    /// A warning if a check or the memory costs over twice as much as in an earlier list, even allowing for more entries.
+    /// A warning if a check or the memory costs over twice as much as in an earlier list, even allowing for more entries
+    /// and longer fingerprints.
     pub fn cost_warning(&self, earlier: &Manifest) -> Option<String> {
         let (list, now) = (&self.planner.list, self.cost);
-        let before =
-            self.planner.sizing.with_largest_parts().cost(earlier.parts.len(), &earlier.parts.first()?.layout)?;
-        let growth = (list.summary().entries as f64 / earlier.entries() as f64).max(1.0);
+        let layout = earlier.parts.first()?.layout;
+        let before = self.planner.sizing.with_largest_parts().cost(earlier.parts.len(), &layout)?;
+        let more_entries = (list.summary().entries as f64 / earlier.entries() as f64).max(1.0);
+        let growth = more_entries * (self.fingerprint_bytes() as f64 / layout.fingerprint_bytes as f64).max(1.0);
         let has_doubled = |[before, now]: [u64; 2]| now as f64 > 2.0 * growth * before as f64;
         let check = [before, now].map(|cost| cost.first_check_bytes());
         let memory = [before, now].map(|cost| cost.memory_bytes);

@@ -63,11 +63,12 @@ impl Form {
     /// The form that one line suggests, unless it is plain.
     fn of_line(text: &str) -> Option<Self> {
         let is_name = |name: &str| is_key(KeyKind::Host, name);
+        let is_host = |name: &str| is_name(name) || line::is_local(name);
         let is_hash = |(hash, _): (&str, &str)| hash.len() >= HASH_DIGITS && is_key(KeyKind::Hex, hash);
         Some(match Dialect::default().parse(text) {
             _ if Zone::has_line(text) => Self::Zone,
             _ if text.starts_with("local-zone:") || text.starts_with("local-data:") => Self::Unbound,
-            Line::Hosts { address, names } if is_sink(address) && names.split_whitespace().any(is_name) => Self::Hosts,
+            Line::Hosts { address, names } if is_sink(address) && names.split_whitespace().any(is_host) => Self::Hosts,
             Line::Subtree(Syntax::Dnsmasq, _) | Line::Forwarded(_) => Self::Dnsmasq,
             Line::Subtree(Syntax::Wildcard, name) if is_name(name) => Self::Wildcards,
             Line::Range => Self::Ranges,

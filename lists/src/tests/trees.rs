@@ -231,7 +231,7 @@ proptest! {
 
 #[test]
 fn an_exception_after_very_many_hosts_gets_a_warning() {
-    let hosts: Vec<_> = (0..101).map(|number| format!("h{number}.test\n")).collect();
+    let hosts: Vec<_> = (0..101).map(|number| format!("|h{number}.test^\n")).collect();
     let warnings = |hosts: &[String]| read(KeyKind::Host, &(hosts.concat() + "@@||h7.test^\n"), "").warnings();
     assert_eq!(warnings(&hosts[1..]), [""; 0]);
     assert!(warnings(&hosts)[0].ends_with("move exceptions into a file for --allow"));

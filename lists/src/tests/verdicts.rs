@@ -216,7 +216,8 @@ fn padding_gets_a_warning_only_if_it_multiplies_a_large_download() {
     };
     let one_long_value = warning(20_000, |number| if number == 7 { 30_000 } else { 8 }).unwrap();
     assert!(one_long_value.contains("the longest has 30000 bytes"), "{one_long_value}");
-    assert!(warning(2_048, |_| 17_000).unwrap().starts_with("the entries take 34.8 MB"));
+    // Only two of these fit into a bucket. With three, one salt in twenty needs too little padding for the warning.
+    assert!(warning(2_048, |_| 22_000).unwrap().starts_with("the entries take 45.1 MB"));
     assert_eq!([warning(1, |_| 0), warning(20_000, |_| 8), warning(100_000, |_| 100)], [None, None, None]);
 }
 

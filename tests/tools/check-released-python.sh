@@ -12,5 +12,11 @@ trap 'rm -rf "$copy"' EXIT
 # Without the release's pyproject.toml, which turns warnings into errors: old callers may get new warnings.
 git archive "$1" | tar -xf - -C "$copy"
 rm -r "$copy/python/pyproject.toml" "$copy/python/src"
+# The summary is for people, and may gain lines. Before 0.7, it did not name the file's form.
+page=$copy/docs/guides/python.md
+if [ -f "$page" ] && ! grep -q '^form: ' "$page"; then
+    awk '/^read: / { print "form: hosts file" } { print }' "$page" >"$page.new"
+    mv "$page.new" "$page"
+fi
 cd "$copy/python"
 "$2" -m pytest --timeout 600 --ignore tests/test_build.py tests

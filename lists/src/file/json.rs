@@ -78,12 +78,12 @@ fn read_item(text: &mut TextReader<'_>, entries: &mut Entries<'_>) -> Result<(),
         return Err(FileError::BrokenJson { line });
     };
     let (json, length) = (item.get(), item.get().len());
-    match serde_json::from_str::<String>(json) {
-        Ok(string) => entries.add_line(Source { line, text: &string })?,
-        Err(_) if matches!(json.as_bytes(), [b'-' | b'0'..=b'9', ..]) => {
-            entries.add_line(Source { line, text: json })?;
-        }
-        Err(_) => entries.reject(Finding::NotAString, Source { line, text: json }),
+    if matches!(json.as_bytes(), [b'-' | b'0'..=b'9', ..]) {
+        entries.add_line(Source { line, text: json })?;
+    } else if let Ok(string) = serde_json::from_str::<String>(json) {
+        entries.add_line(Source { line, text: &string })?;
+    } else {
+        entries.reject(Finding::NotAString, Source { line, text: json });
     }
     Ok(text.consume(length)?)
 }

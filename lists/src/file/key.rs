@@ -1,4 +1,4 @@
-//! Tells the keys in a file from other text that a parser of URLs would accept too.
+//! Distinguishes the keys in a file from other text that a URL parser would also accept.
 
 use std::{borrow::Cow, net::IpAddr};
 

@@ -58,7 +58,9 @@ fn read_lines(beginning: &str, text: &mut TextReader<'_>, mut entries: Entries<'
     } else if let Some(table) = table.as_ref().filter(|table| table.is_certain()) {
         return Err(FileError::NeedsColumn(table.describe()));
     }
-    entries.preview(beginning);
+    if kind.has_hosts() {
+        entries.preview(beginning);
+    }
     while entries.prepare_for(text)? {
         let (line, (content, length)) = (text.line(), first_line(text.peek()?));
         // If even the first line is too long, nothing shows that this is a list, and `consume` refuses it.

@@ -74,8 +74,8 @@ impl Publisher {
         let previous = in_service(&earlier);
         self.check_successor(&list, previous)?;
         self.warn_of_unusual_validity();
-        let unchanged_since =
-            previous.and_then(|previous| list.unchanged_since(&previous.manifest()?, self.key.as_ref()));
+        let manifest = previous.and_then(Round::manifest);
+        let unchanged_since = manifest.as_ref().and_then(|manifest| list.unchanged_since(manifest, self.key.as_ref()));
 
         let [max_value_bytes, max_bytes_per_round] =
             ["max_value_bytes", "max_bytes_per_round"].map(|name| limits.get(name).copied().unwrap_or(u64::MAX));
@@ -93,8 +93,7 @@ impl Publisher {
                 plan.fingerprint_bytes()
             ));
         }
-        let costs_more =
-            in_service(&earlier).and_then(Round::manifest).and_then(|manifest| plan.cost_warning(&manifest));
+        let costs_more = manifest.and_then(|manifest| plan.cost_warning(&manifest));
         for warning in plan.padding_warning().into_iter().chain(costs_more) {
             self.warn(&warning);
         }

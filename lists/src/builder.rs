@@ -1,4 +1,4 @@
-//! Collects the entries of a hashed list, and drops those that add nothing or that an exception frees.
+//! Collects the entries of a hashed list, and drops those that add nothing or that an exception exempts.
 
 use std::{collections::HashMap, fmt, mem};
 
@@ -89,7 +89,7 @@ impl Allowlist {
         Self { is_downloaded: true, ..self }
     }
 
-    /// Frees a key in any spelling, or a range of addresses. A domain frees only itself. A URL also frees what lies below it,
+    /// Exempts a key in any spelling, or a range of addresses. A domain exempts only itself. A URL also exempts what lies below it,
     /// except for other entries. [Files](Self::read_file) have further rules.
     pub fn add(&mut self, key: &[u8]) -> Result<(), InvalidKey> {
         self.builder.allow(key)
@@ -252,7 +252,7 @@ impl ListBuilder {
         Ok(())
     }
 
-    /// Drops repeated and freed keys, and those that lie below another entry. This reads all hashes once.
+    /// Drops repeated and exempted keys, and those that lie below another entry. This reads all hashes once.
     pub fn finish(mut self) -> Result<List, SpillError> {
         self.hash_waiting_hosts()?;
         let Self { mut list, rules, mut ranges, mut reach, mut sum, .. } = self;

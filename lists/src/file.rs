@@ -63,8 +63,9 @@ impl ListFile {
 }
 
 impl ListBuilder {
-    /// Adds the entries and exceptions of a file, whose form is recognised on its own. See [`read_file_with_progress`] for the
-    /// arguments. An error ends the builder, so that a list never lacks a part of a source.
+    /// Adds the entries and exceptions of a file, whose form is recognised on its own. `on_progress` is called for every
+    /// 64 KiB, and can end the reading with an error. See [`read_file`] for the other arguments. An error ends the builder, so
+    /// that a list never lacks a part of a source.
     ///
     /// ```
     /// use silhouette_lists::{KeyKind, ListBuilder};
@@ -90,8 +91,8 @@ impl ListBuilder {
 }
 
 impl Allowlist {
-    /// Frees the keys of a file, which may have any form that a source has. A plain name frees only itself. `@@||name^` and
-    /// `*.name` also free all names below it, and `||name^$badfilter` cancels the entry for exactly that name.
+    /// Exempts the keys of a file, which may have any form that a source has. A plain name exempts only itself. `@@||name^` and
+    /// `*.name` also exempt all names below it, and `||name^$badfilter` cancels the entry for exactly that name.
     pub fn read_file(
         mut self,
         content: impl Read,
@@ -136,6 +137,7 @@ pub fn read_file(
 ///
 /// # Errors
 /// As for [`read_file`]. An error of `on_progress` ends the reading, and is returned as [`FileError::Unreadable`].
+#[doc(hidden)]
 pub fn read_file_with_progress(
     content: impl Read,
     kind: KeyKind,

@@ -89,7 +89,7 @@ impl KeyKind {
         matches!(self, Self::Host | Self::Domain | Self::Url)
     }
 
-    /// How many chances of a false hit the stated rate counts. For names and URLs, whose depth varies, it applies to each step.
+    /// How many chances of a false positive the stated rate counts. For names and URLs, whose depth varies, it applies to each step.
     pub(crate) const fn chances(self) -> f64 {
         if matches!(self, Self::Ip) { MAX_PREFIXES as f64 } else { 1.0 }
     }

@@ -160,7 +160,7 @@ impl Reach {
             coverage.map(|coverage| format!("share of all IPv4 addresses: {:.2} %", 100.0 * coverage.ipv4_share())),
         ];
         let below =
-            if self.kind.has_hosts() { ", and write @@||NAME^ to free the entries below a name or page" } else { "" };
+            if self.kind.has_hosts() { ", and write @@||NAME^ to exempt the entries below a name or page" } else { "" };
         let warnings = [
             self.foreign_exceptions(),
             self.broad_sites(),
@@ -168,7 +168,7 @@ impl Reach {
             names(of_owner().filter(|rule| rule.freed.count == 0).map(|rule| &*rule.name))
                 .map(|names| format!("allowing {names} has no effect; check the spelling{below}")),
             names(of_owner().filter(|rule| rule.leaves_subdomains).map(|rule| &*rule.name)).map(|names| {
-                format!("allowing {names} leaves the names below it listed, including www; to free those too, write @@||NAME^")
+                format!("allowing {names} leaves the names below it listed, including www; to exempt those too, write @@||NAME^")
             }),
         ];
         Judgement { lines: lines.into_iter().flatten().collect(), warnings: warnings.into_iter().flatten().collect() }
@@ -182,11 +182,11 @@ impl Reach {
             Exception::Subtree => format!("put the line @@||{}^$badfilter into a file for --allow", worst.name),
             _ => "filter that line out before you publish, or leave its source out".to_owned(),
         };
-        let freed = worst.freed.line(&format!("freed by {}", worst.name), "entry", "entries");
+        let freed = worst.freed.line(&format!("exempted by {}", worst.name), "entry", "entries");
         let place =
             self.files[worst.file].name.as_ref().map(|name| format!("; the rule is in {name}")).unwrap_or_default();
         Some(format!(
-            "an exception frees the entries of another source, or of a plain feed: {names} ({freed}{place}); to keep them \
+            "an exception exempts entries of another source, or of a plain feed: {names} ({freed}{place}); to keep them \
              listed, {remedy}"
         ))
     }

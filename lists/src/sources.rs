@@ -32,7 +32,7 @@ pub(crate) struct ListSource {
 pub struct SourceSize<'a> {
     /// The source's name.
     pub name: &'a str,
-    /// The number of its entries, including repeated, covered and freed ones.
+    /// The number of its entries, including repeated, covered and exempted ones.
     pub entries: u64,
     /// That number in the earlier list, rounded down to two significant digits.
     pub previous: Option<u64>,

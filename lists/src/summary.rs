@@ -72,13 +72,13 @@ impl FileSummary {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ListSummary {
-    /// The number of different entries, including covered ones but not freed ones.
+    /// The number of different entries, including covered ones but not exempted ones.
     pub entries: u64,
     /// How many keys were added again.
     pub repeated: u64,
     /// Domains and URLs that were dropped, since they lie below another entry.
     pub covered: Tally,
-    /// Entries that were dropped, since an exception or the allowlist frees them.
+    /// Entries that were dropped, since an exception or the allowlist exempts them.
     pub freed: Tally,
     /// Exceptions that lie within an entry. Readers of Silhouette 0.5 overlook them.
     pub holes: Tally,
@@ -91,7 +91,7 @@ pub struct ListSummary {
 }
 
 impl List {
-    /// Lines for people: how many entries were covered by others, freed and repeated, with examples.
+    /// Lines for people: how many entries were covered by others, exempted and repeated, with examples.
     pub fn summary_lines(&self) -> Vec<String> {
         let (kind, ListSummary { covered, freed, holes, repeated, entries, .. }) = (self.kind(), &self.summary);
         let mut lines = Vec::new();
@@ -99,7 +99,7 @@ impl List {
             lines.push(covered.line("covered by others", "entry", "entries"));
         }
         if freed.count > 0 {
-            lines.push(freed.line("freed by exceptions", "entry", "entries"));
+            lines.push(freed.line("exempted", "entry", "entries"));
         }
         if holes.count > 0 {
             let note = if kind == KeyKind::Domain { "; readers of version 0.5 ignore these" } else { "" };
@@ -127,8 +127,8 @@ impl List {
             .zip(public_suffixes.example.as_deref())
             .map(|(warning, example)| format!("{warning}; {}", removal(example)));
         let late_exceptions = self.late_exceptions.warning(
-            "an exception may not free all earlier hosts, since it follows more than a million",
-            "exceptions may not free all earlier hosts, since they follow more than a million",
+            "an exception might not exempt all earlier hosts, since it follows more than a million",
+            "exceptions might not exempt all earlier hosts, since they follow more than a million",
         );
         let warnings = [
             single_label.warning(

@@ -127,7 +127,7 @@ async fn bad_input_is_named_by_line_and_column_and_never_shown() -> Result<()> {
         (&["--value-type", "json"], "a\t[1, marked]\n", "line 1, column 7: the value is not a valid JSON document"),
         (&["--value-type", "bytes"], "a\tmarked!\n", "line 1, column 3: the value is not valid base64 with padding"),
         (&["--format", "csv"], "a,1\nmarked\n", "line 2: the number of fields is 1, but must be 2"),
-        (&["--format", "csv", "--header"], "key,marked,note\na,1,x\n", "line 1: no column is titled \"value\""),
+        (&["--format", "csv", "--header"], "key,marked,note\na,1,x\n", "line 1: no column is named \"value\""),
         (&["--format", "csv", "--value-type", "u64"], "a,marked\n", "line 1, value: the value is not a valid u64"),
         (
             &["--format", "jsonl"],
@@ -135,7 +135,7 @@ async fn bad_input_is_named_by_line_and_column_and_never_shown() -> Result<()> {
             "line 1, column 1: this is not a JSON object",
         ),
         (&["--format", "jsonl"], "marked\n", "line 1, column 1: invalid JSON"),
-        (&["--format", "jsonl", "--header"], "{}\n", "JSON has no title line"),
+        (&["--format", "jsonl", "--header"], "{}\n", "JSON has no header row"),
         (
             &["--format", "jsonl"],
             "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"a\",\"value\":\"2\"}\n",

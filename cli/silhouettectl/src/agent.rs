@@ -44,7 +44,7 @@ Examples:
   silhouettectl agent breached --public-key \"$KEY\"
   silhouettectl agent breached --copy ads --endpoints https://lists.example/ \\
     --public-key \"breached=$KEY\" --public-key \"ads=$OTHER_KEY\"
-  curl --noproxy '*' http://127.0.0.1:7606/v1/lists/blocklist/check \\
+  curl --noproxy '*' http://127.0.0.1:7606/v1/lists/ads/check \\
     -H 'Content-Type: application/json' -d '{\"keys\": [\"phishing.example\"]}'",
     after_help = "\
 Each key is listed, unlisted or invalid. A failure has status 503 and no

@@ -22,26 +22,22 @@ use crate::{
 /// Help pages start with examples, because most users look for a line to adapt.
 const HELP: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
-/// Coordinate workers in rounds and look up published values without revealing which keys you look up.
+/// Publish signed lists, check keys against them without revealing the keys, and manage clusters.
 #[derive(Debug, Parser)]
 #[command(
     name = "silhouettectl",
     version,
     before_help = "\
 Examples:
-  silhouettectl cluster create \\
-    --endpoints 127.0.0.1:7611,127.0.0.1:7612,127.0.0.1:7613
-  silhouettectl round start levels-1 --workers 2
-  printf 'vertex-17\\t3\\n' |
-    silhouettectl round publish levels-1 --worker w0 --from -
-  silhouettectl round wait levels-1
-  silhouettectl round get levels-1 vertex-17 -o json
+  silhouettectl series keygen blocklist.key >blocklist.pub
   silhouettectl series publish blocklist --keys domain --from hosts.txt \\
     --sign-with blocklist.key
-  silhouettectl series check blocklist phishing.example --public-key \"$KEY\"
+  silhouettectl series check blocklist phishing.example \\
+    --public-key \"$(cat blocklist.pub)\"
+  silhouettectl cluster status
 
 See docs/guides/command-line.md and the manual pages, such as
-silhouettectl-round-get(1), for details.",
+silhouettectl-series-check(1), for details.",
     after_help = Exit::HELP
 )]
 pub(crate) struct Arguments {
@@ -56,17 +52,17 @@ pub(crate) struct Arguments {
 /// The top-level commands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Publish lists, and check keys against them
+    #[command(subcommand)]
+    Series(SeriesCommand),
+    /// Check keys in signed lists for local programs, over HTTP
+    Agent(Agent),
     /// Create and manage a cluster
     #[command(subcommand, visible_alias = "clusters")]
     Cluster(ClusterCommand),
     /// Start rounds, publish to them and look up their values
     #[command(subcommand, visible_alias = "rounds")]
     Round(RoundCommand),
-    /// Replace a list under one name, and look up its keys
-    #[command(subcommand)]
-    Series(SeriesCommand),
-    /// Check keys in signed lists for local programs, over HTTP
-    Agent(Agent),
     /// Create, revoke and replace the certificates of nodes and callers
     #[command(subcommand, visible_alias = "certs")]
     Certificates(CertificatesCommand),

@@ -34,16 +34,16 @@ get the newest that is complete. A list in several parts has the name of its
 last part. See docs/guides/private-lists.md."
 )]
 pub(crate) enum SeriesCommand {
-    /// Replace the list of a series, or publish its first
+    /// Publish a list, which replaces the previous one of that name
     Publish(Box<publish::Publish>),
-    /// Say whether keys are in a signed list, without revealing them
+    /// Check whether keys are in a signed list, without revealing them
     Check(Box<check::Check>),
     /// Look up the values of keys in any list, without revealing the keys
     Get(Box<get::Get>),
     /// List the series, or the rounds of one
     #[command(visible_alias = "ls")]
     List(list::List),
-    /// Delete the newest list, so that readers get the spare one
+    /// Delete the newest list, so that readers get the rollback list
     Rollback(Rollback),
     /// Delete all lists of a series
     #[command(visible_alias = "rm")]

@@ -11,6 +11,7 @@ use crate::KeyKind;
 
 /// For a file that is published without `--keys`: a warning if its lines are not keys as they stand, with the flags
 /// that would read it.
+#[doc(hidden)]
 pub fn suggest_flags(text: &str) -> Option<String> {
     let beginning = &text[..text.floor_char_boundary(silhouette_text::MAX_LINE_BYTES)];
     let advice = Form::of_lines(beginning).advice().map(str::to_owned).or_else(|| {
@@ -31,7 +32,7 @@ pub(super) fn text_warning(text: &str, form: Form, table: Option<&Table<'_>>) ->
     } else if let Some(table) = table {
         format!("this looks like {}", table.describe())
     } else if table::is_title(first.text) {
-        format!("{first} looks like a title; to skip it, use --column {}", first.text.trim())
+        format!("{first} looks like a column name; to skip it, use --column {}", first.text.trim())
     } else if first.text.starts_with("# ") || first.text.starts_with("##") {
         format!("{first} looks like a comment; remove it, or use another kind of --keys")
     } else if is_quoted(first.text) && lines.take(SAMPLE_LINES).all(|(_, text)| is_quoted(text)) {

@@ -6,7 +6,7 @@ use super::{error::FileError, finding::excerpt, line};
 
 /// The column of a table's keys, and optionally that of its values.
 ///
-/// It is parsed from `KEY` or `KEY,VALUE`, each a title or a number from 1.
+/// It is parsed from `KEY` or `KEY,VALUE`, each a column name or a number from 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Columns {
     pub(super) key: Column,

@@ -22,6 +22,7 @@ const ERROR_PHRASES: [&str; 13] = [
 ];
 
 /// Whether a text is an HTML page, as a failed download often is.
+#[doc(hidden)]
 pub fn is_html(text: &str) -> bool {
     let mut rest = line::trim(text);
     while let Some((_, end)) = [("<?xml", "?>"), ("<!--", "-->")].into_iter().find(|(start, _)| rest.starts_with(start))

@@ -77,7 +77,7 @@ pub enum FileError {
     /// The table has no such column, or several.
     #[error("cannot select the column {column}: the file is {table}")]
     NoColumn {
-        /// The title or number that was given.
+        /// The column name or number that was given.
         column: String,
         /// A description of the table.
         table: String,
@@ -86,7 +86,7 @@ pub enum FileError {
     #[error("the file's beginning has no whole row that shows its columns; remove any long comments above the table")]
     NoRows,
     /// The selection of columns is malformed.
-    #[error("columns are given as KEY or KEY,VALUE, each a title or a number from 1")]
+    #[error("columns are given as KEY or KEY,VALUE, each a column name or a number from 1")]
     InvalidColumns,
     /// A quoted field has no end.
     #[error("line {line}: a quote is never closed; check that the download is complete")]

@@ -133,10 +133,10 @@ impl Finding {
                 "skipped, since its value is too long for a lookup; to list the key, give --column only the keys"
             }
             Self::ExceptionInCell => {
-                "skipped, since a row among URLs may not free others; if that is meant, put the rule into a file for --allow"
+                "skipped, since a row among URLs may not exempt other URLs; if that is meant, put the rule into a file for --allow"
             }
             Self::OtherException => {
-                "skipped, since this rule does not free a whole domain in all cases; write @@||NAME^"
+                "skipped, since this rule does not exempt a whole domain in all cases; write @@||NAME^"
             }
             Self::Range => "skipped, since ranges of addresses (CIDR) need a list of their own, with --keys ip",
             Self::OtherRule if matches!(kind, KeyKind::Url) => {
@@ -153,18 +153,18 @@ impl Finding {
             Self::Subdomains => "this rule covers subdomains, but only the name itself is listed; use --keys domain",
             Self::Page => "the whole host is listed, not just this URL; to list only the page, use --keys url",
             Self::Fragment => "the whole site is listed, since what follows # is not part of a key",
-            Self::AllowedPage => "the whole host is freed, not just this URL; if that is not meant, remove the line",
+            Self::AllowedPage => "the whole host is exempted, not just this URL; if that is not meant, remove the line",
             Self::RealAddress => "the name is listed and the address is not; to list the addresses, use --column 1",
             Self::Redirected => {
                 "the name is listed, although it is redirected rather than blocked; to leave it out, put it into a file for --allow"
             }
             Self::Forwarded => "this forwards the name instead of blocking it, so it counts as an exception",
             Self::BlockingRule => {
-                "this is a blocking rule, but in an allowlist it frees the name and all below it; if that is meant, put @@ before it"
+                "this is a blocking rule, but in an allowlist it exempts the name and its subdomains; if that is meant, put @@ before it"
             }
             Self::HostBits => "the address is not the first of its range, and the whole range counts",
             Self::Everything => "this range has every address of its family; if that is a mistake, remove the line",
-            Self::Blanks => "the key begins or ends with a blank, and is found only with that blank",
+            Self::Blanks => "the key begins or ends with a space, and is found only with that space",
             Self::UrlAsText => {
                 "this URL is found only as it is spelt here, and browsers spell URLs differently; use --keys url"
             }
@@ -173,13 +173,15 @@ impl Finding {
                  begin with 0x or bc1 in lower case, both in the file and in lookups"
             }
             Self::OtherLength => "the key differs in length from the first one",
-            Self::Titles => "this looks like a title, but is read as a key; to skip it, give --column that title",
+            Self::Titles => {
+                "this looks like a column name, but is read as a key; to skip it, pass that name to --column"
+            }
             Self::UnevenRow => "the row has a different number of fields than most, so its columns may be shifted",
             Self::LongRow => "a quoted field continues in the next line; if a quote is missing, rows are lost",
-            Self::SplitAtBlanks => "the lines are split at blanks; if each whole line is a key, omit --column",
-            Self::TakenForTitles => "this is taken for the titles, and is not looked up",
-            Self::TakenForComment => "this is taken for a comment, and is not looked up",
-            Self::AboveTitles => "this is above the titles, and is not looked up",
+            Self::SplitAtBlanks => "the lines are split at spaces; if each whole line is a key, omit --column",
+            Self::TakenForTitles => "this is treated as the header row, and is not looked up",
+            Self::TakenForComment => "this is treated as a comment, and is not looked up",
+            Self::AboveTitles => "this is above the header row, and is not looked up",
         }
     }
 }

@@ -57,6 +57,7 @@ pub fn read_key_column(text: &str, kind: KeyKind, columns: &Columns) -> Result<K
 
 /// For a text from which `keys` were read without `--column`: a warning if they may come from the wrong column. `kind` is `None`
 /// for a list that is not hashed.
+#[doc(hidden)]
 pub fn wrong_column_warning(text: &str, kind: Option<KeyKind>, keys: &[Vec<u8>]) -> Option<String> {
     let table = Table::detect(text, kind.unwrap_or(KeyKind::Host));
     // Lines above the table and comments may have become keys too.
@@ -145,8 +146,9 @@ impl Table<'_> {
 
     /// Like [`Table::describe`], but without the fields.
     fn describe_without_keys(&self) -> String {
-        let choice =
-            self.key_column().map_or_else(|| "and a title or number".to_owned(), |index| self.column_name(index));
+        let choice = self
+            .key_column()
+            .map_or_else(|| "and a column's name or number".to_owned(), |index| self.column_name(index));
         let noun = if self.width == 1 { "column" } else { "columns" };
         format!("a table of {} {noun}; select the keys with --column {choice}", self.width)
     }

@@ -221,7 +221,7 @@ impl<'a> Table<'a> {
         let is_word = |title: &&str| title.chars().all(|character| character.is_alphanumeric() || character == '_');
         let ranges = (0..self.width).find(|index| self.has_ranges_at(*index));
         let choice =
-            ranges.or_else(|| self.key_column()).map_or("--column and a title or number".to_owned(), |index| {
+            ranges.or_else(|| self.key_column()).map_or("--column and a column's name or number".to_owned(), |index| {
                 let kind = if ranges.is_some() && self.kind != KeyKind::Ip { "--keys ip " } else { "" };
                 let title =
                     fields.get(index).map(|title| title.trim()).filter(|title| titles.is_some() && !title.is_empty());

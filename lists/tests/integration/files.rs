@@ -203,11 +203,11 @@ fn a_table_needs_a_column_that_it_has() {
 
 #[test]
 fn rows_that_may_be_misread_give_a_warning_or_an_error() {
-    assert_read("term,hits\na,1\nb,2\n", Text, "1", &["term", "a", "b"], &["looks like a title"]);
+    assert_read("term,hits\na,1\nb,2\n", Text, "1", &["term", "a", "b"], &["looks like a column name"]);
     assert_read("url,n\na,1\nb,c,2\n", Text, "url", &["a", "b"], &["line 3 (\"b\"): the row has a different number"]);
     assert_read("n,url\n1,a\n2,b\n3,\n", Text, "url", &["a", "b"], &["line 4 (\"3,\"): skipped"]);
     assert_read("url,n\na,\"1\nb,2\"\nc,3\n", Text, "url", &["a", "c"], &["rows are lost"]);
-    assert_read("a  1\nb  2\n", Text, "1", &["a", "b"], &["split at blanks"]);
+    assert_read("a  1\nb  2\n", Text, "1", &["a", "b"], &["split at spaces"]);
     assert_refused("# note\nurl,n\na,1\nb,\"2\nand\n", Text, "url", "line 4: a quote is never closed");
     let error = read_file(HASHES.as_bytes(), Hex, None, |_| Err("not a date".to_owned())).expect_err("it is a count");
     assert_eq!(error.to_string(), "line 1: not a date");
@@ -234,7 +234,7 @@ fn text_is_the_whole_line_with_a_warning_if_that_is_unlikely() {
         (["email", "a"], "--column email"),
         (["# A list", "a"], "looks like a comment"),
         (["\"a\"", "\"b\""], "--column 1"),
-        (["a", "b "], "line 2 (\"b \"): the key begins or ends with a blank"),
+        (["a", "b "], "line 2 (\"b \"): the key begins or ends with a space"),
     ] {
         assert_read(&lines.join("\n"), Text, "", &lines, &[warning]);
     }

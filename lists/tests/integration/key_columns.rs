@@ -43,10 +43,10 @@ fn a_table_that_cannot_be_read_is_refused_without_showing_a_key() {
 #[test]
 fn a_row_that_is_left_out_or_may_be_misread_gets_a_warning_without_its_key() {
     for (text, kind, expected) in [
-        ("1,a.example\n#2,secret.example\n3,b.example\n", KeyKind::Host, "line 2: this is taken for a comment"),
-        ("ann,(secret)\nbo,a.example\ncy,b.example\n", KeyKind::Host, "line 1: this is taken for the titles"),
-        ("secret.example\nid,url\n1,a.example\n2,b.example\n", KeyKind::Host, "line 1: this is above the titles"),
-        ("id,word\n1,secret\n2,other\n", KeyKind::Text, "line 1: this looks like a title"),
+        ("1,a.example\n#2,secret.example\n3,b.example\n", KeyKind::Host, "line 2: this is treated as a comment"),
+        ("ann,(secret)\nbo,a.example\ncy,b.example\n", KeyKind::Host, "line 1: this is treated as the header row"),
+        ("secret.example\nid,url\n1,a.example\n2,b.example\n", KeyKind::Host, "line 1: this is above the header row"),
+        ("id,word\n1,secret\n2,other\n", KeyKind::Text, "line 1: this looks like a column name"),
         ("1,a\n2,secret,x\n3,b\n4,c\n5,d,y\n", KeyKind::Text, "line 2 and 1 more: the row has a different number"),
         ("#1,secret.example\n", KeyKind::Host, "no row with a key"),
     ] {

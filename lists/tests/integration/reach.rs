@@ -27,7 +27,7 @@ fn an_exception_that_frees_the_entries_of_another_source_is_named() {
     }
     for kind in [Domain, Host, Url] {
         read(kind, "t.hoster.example\nu.hoster.example\n@@||hoster.example^\n")
-            .warns(&["freed by hoster.example: 2 entries"]);
+            .warns(&["exempted by hoster.example: 2 entries"]);
     }
 }
 

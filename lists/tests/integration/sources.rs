@@ -81,7 +81,7 @@ fn an_allowlist_frees_keys_of_every_kind() {
         .warns(&["put @@ before it"]);
     allowing(Domain, "a.example\n", "https://a.example/page\n")
         .lists("", "a.example")
-        .warns(&["the whole host is freed", "leaves the names below it listed"]);
+        .warns(&["the whole host is exempted", "leaves the names below it listed"]);
     let mixed = "@@||a.example^\n*.b.example\n*.c.example\nserver=/d.example/#\n";
     allowing(Domain, "a.example\nx.b.example\nx.c.example\nd.example\ne.example\n", mixed)
         .lists("e.example", "a.example x.b.example x.c.example d.example")

@@ -111,7 +111,7 @@ async fn commands_treat_parts_as_one_list() -> Result<()> {
     let parts = first["hashedList"]["parts"].as_u64().context("there are no parts")?;
     let list = format!("list/{parts}");
     ensure!(first["roundId"] == list && first["hashedList"]["fingerprintBytes"] == 5, "{first}");
-    for line in [format!("publishing part 2 of {parts}\n"), format!("parts: {parts}; false hits: at most 1 in ")] {
+    for line in [format!("publishing part 2 of {parts}\n"), format!("parts: {parts}; false positives: at most 1 in ")] {
         ensure!(printed.contains(&line), "{printed}");
     }
     ensure!(printed.contains("\na check: ") && printed.contains("cluster limits max_bytes_per_round="), "{printed}");

@@ -36,10 +36,7 @@ pub(super) fn keys(text: &str, format: Option<Format>, header: bool) -> Option<R
         );
         let title = read.items.first().filter(|(_, key)| !header && str::from_utf8(key).is_ok_and(is_title)).map(
             |(line, _)| {
-                Warning::new(
-                    *line,
-                    "this looks like the title of a column, but is treated as a key; add --header to skip it",
-                )
+                Warning::new(*line, "this looks like a column name, but is treated as a key; add --header to skip it")
             },
         );
         read.warnings.extend([title, comments, columns].into_iter().flatten());

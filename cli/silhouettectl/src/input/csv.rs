@@ -176,7 +176,7 @@ impl Table {
                 return Err(Place::line(*line).with(Problem::Fields { found: record.len(), expected: width }));
             }
         }
-        let above = (titles > 0).then_some(Warning::new(line, "the lines above these titles are ignored"));
+        let above = (titles > 0).then_some(Warning::new(line, "the lines above this header row are ignored"));
         Ok((columns, above.into_iter().collect()))
     }
 
@@ -333,7 +333,7 @@ mod tests {
                 .starts_with("line 1: this looks like a title")
         );
         assert!(
-            read("a,1\nkey,value\nb,2\n").expect_err("a pair is not a note").contains("above the titles in line 2")
+            read("a,1\nkey,value\nb,2\n").expect_err("a pair is not a note").contains("above the header row in line 2")
         );
     }
 }

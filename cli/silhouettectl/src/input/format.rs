@@ -22,7 +22,7 @@ pub(crate) struct Layout {
     /// Format of the input [default: detected from the file name or the content]
     #[arg(long, value_name = "FORMAT", value_enum)]
     pub(crate) format: Option<Format>,
-    /// The first line has the titles of the columns. Of more than two columns, those titled `key` and `value` are read
+    /// The first line has the column names. If there are more than two columns, those named `key` and `value` are read
     #[arg(long)]
     pub(crate) header: bool,
 }

@@ -82,7 +82,7 @@ impl Source {
         let mut read = read_with(layout).map_err(|problem| {
             let header_helps =
                 !layout.header && read_with(Layout { header: true, ..layout }).is_ok_and(|read| !read.items.is_empty());
-            let advice = if header_helps { "; if the first line has titles, add --header" } else { "" };
+            let advice = if header_helps { "; if the first line has column names, add --header" } else { "" };
             InputError::Malformed { source_name: self.to_string(), problem, advice }
         })?;
         if read.is_untitled_table && !layout.header {
@@ -176,7 +176,7 @@ impl Layout {
     /// Why the flags contradict each other or the file name, if they do.
     pub(crate) fn contradiction(self, source: Option<&Source>) -> Option<&'static str> {
         let format = self.format.or_else(|| source?.format());
-        (self.header && format == Some(Format::Jsonl)).then_some("JSON has no title line; omit --header")
+        (self.header && format == Some(Format::Jsonl)).then_some("JSON has no header row; omit --header")
     }
 
     /// Reads the pairs of a text.

@@ -46,14 +46,14 @@ pub(crate) enum Problem {
         /// How many it must have.
         expected: usize,
     },
-    /// A column title is missing.
-    #[error("no column is titled {0:?}")]
+    /// A column name is missing.
+    #[error("no column is named {0:?}")]
     NoColumn(&'static str),
     /// A line above the pairs is not a pair.
-    #[error("this looks like a title with a blank line below; remove it, or title the columns `key` and `value`")]
+    #[error("this looks like a title with a blank line below; remove it, or name the columns `key` and `value`")]
     Title,
-    /// A line above the column titles may be a pair.
-    #[error("this may be a pair, but is above the titles in line {0}; remove either this line or the titles")]
+    /// A line above the header row may be a pair.
+    #[error("this may be a pair, but is above the header row in line {0}; remove one of the two lines")]
     AboveTitles(usize),
     /// The fields can be separated in two ways.
     #[error("the separator may be a comma or a semicolon; insert a first line `sep=,` or `sep=;`")]

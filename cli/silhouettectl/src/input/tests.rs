@@ -115,7 +115,7 @@ fn titles_are_never_a_pair_without_a_warning_and_its_advice_works() {
             let content = lines.map(|fields| fields.join(separator) + "\n").collect::<String>();
             let read = |header| source(name).publication(content.as_bytes(), Layout { format, header }, TEXT);
             let warnings = read(false).expect(&content).warnings;
-            assert!(warnings.len() == 1 && warnings[0].contains("line 1: this looks like the titles"), "{content:?}");
+            assert!(warnings.len() == 1 && warnings[0].contains("line 1: this looks like column names"), "{content:?}");
             let skipped = read(true).expect(&content);
             assert_eq!(
                 (skipped.pairs, skipped.lines, skipped.warnings),
@@ -143,7 +143,7 @@ fn titles_that_are_not_a_valid_pair_are_refused_with_advice_that_works() {
         let read =
             |header| source("-").publication(content.as_bytes(), Layout { format: None, header }, ValueType::I64);
         let refused = read(false).expect_err(content).to_string();
-        assert!(refused.ends_with("if the first line has titles, add --header"), "{refused}");
+        assert!(refused.ends_with("if the first line has column names, add --header"), "{refused}");
         assert_eq!(read(true).expect(content).pairs, [(b"a".to_vec(), 1_i64.to_le_bytes().to_vec())]);
     }
 }

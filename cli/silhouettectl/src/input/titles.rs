@@ -33,7 +33,7 @@ pub(super) fn warning(pairs: &[(usize, Pair)], kind: ValueType) -> Option<Warnin
     let is_word = value.contains(char::is_alphabetic) && !is_number(&value);
     (is_known || is_word && stands_out()).then_some(Warning::new(
         *line,
-        "this looks like the titles of the columns, but is treated as a pair; add --header to skip it",
+        "this looks like column names, but is treated as a pair; add --header to skip it",
     ))
 }
 

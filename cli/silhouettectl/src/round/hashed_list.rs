@@ -75,7 +75,7 @@ impl HashedListDocument {
         fields.add_below("Changed", &or_none(self.changed_at.as_ref()));
         fields.add_below("Parts", &self.parts);
         fields.add_below("Fingerprints", &format!("{} bytes", self.fingerprint_bytes));
-        fields.add_below("False hits", &false_hits(self.false_hits_one_in));
+        fields.add_below("False positives", &false_hits(self.false_hits_one_in));
         fields.add_below("Value type", &or_none(self.value_type));
         fields.add_below("Signer", &or_none(self.signature.as_ref().map(|signature| &signature.signer)));
         if let Some(signature) = &self.signature {

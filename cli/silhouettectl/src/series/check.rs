@@ -30,7 +30,7 @@ Examples:
     --public-key \"$KEY\" -o json",
     after_help = "\
 Each key is listed, unlisted or invalid. An invalid key is not of the list's
-kind, and may stand for something that is listed.
+kind, such as a malformed URL. Do not treat it as unlisted.
 
 Exit codes:
     0  every key is unlisted
@@ -42,7 +42,7 @@ pub(crate) struct Check {
     /// Name of the series
     #[arg(value_name = "SERIES")]
     name: String,
-    /// Keys to check, spelt as people type them. In a script, put `--` before them, so that none is taken for a flag
+    /// Keys to check, spelt as people type them. In a script, put `--` before them, so that none is mistaken for a flag
     #[arg(value_name = "KEY", required_unless_present = "from")]
     keys: Vec<String>,
     /// Accept only a list that is signed with this key and has not expired; repeat the flag to accept several keys
@@ -51,7 +51,7 @@ pub(crate) struct Check {
     /// File with more keys, one per line; `-` reads standard input
     #[arg(long, value_name = "FILE")]
     from: Option<Source>,
-    /// Column of the table in --from that has the keys: a title, or a number from 1
+    /// Column of the table in --from that has the keys: its name, or its number, counting from 1
     #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with_all = ["format", "header"])]
     column: Option<Columns>,
     #[command(flatten)]

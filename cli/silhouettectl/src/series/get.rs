@@ -32,15 +32,17 @@ Examples:
     after_help = "\
 In a list that was published with --keys, a key may be spelt as people type it,
 and MATCH is the entry that was found. A key that is not valid for the list's
-kind is an error. A hash of another length than the list's gets a warning.
-`series check` gives each key its own verdict instead."
+kind is an error. A hash whose length differs from the list's gets a warning.
+
+The exit code is 0 for listed and unlisted keys alike. To tell them apart in a
+script, use `series check`."
 )]
 pub(crate) struct Get {
     /// Name of the series
     name: String,
     #[command(flatten)]
     reading: Reading,
-    /// Column of the table in --from that has the keys: a title, or a number from 1
+    /// Column of the table in --from that has the keys: its name, or its number, counting from 1
     #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with_all = ["format", "header"])]
     column: Option<Columns>,
     /// Accept only a list that is signed with this key and has not expired; repeat the flag to accept several keys

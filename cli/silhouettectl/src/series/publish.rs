@@ -45,12 +45,14 @@ Examples:
     --from hashes.txt --fingerprint-bytes 5 --dry-run
   silhouettectl series publish prices --from prices.csv --value-type f64",
     after_help = "\
-With --keys, the list is hashed: files are read as they are published, readers
-find keys as people type them, and the list can be signed. A file that is empty,
-mostly invalid or less than half as long as the list in service is refused.
-Each of several sources is checked alone; if one fails, nothing is published.
-A series is hashed from its first list, or never, and inherits no option.
-The file is read once. The hashes of a long list wait in TMPDIR, at 16 bytes per
+With --keys, the list is hashed. Feeds are then read in their usual formats,
+readers find keys however they spell them, and the list can be signed. All lists
+of a series must be hashed, or none. Repeat every option each time you publish.
+
+A file that is empty, mostly invalid or less than half as long as the list in
+service is refused. If one of several sources fails, nothing is published.
+
+Each file is read once. A long list's hashes are kept in TMPDIR, at 16 bytes per
 key, and a list that exceeds one round is published in parts.
 
 Without --keys, each line has a key, or each has a key and a value, and keys are

@@ -32,8 +32,9 @@ Examples:
   KEY=$(silhouettectl series keygen blocklist.key)",
     after_help = "\
 Keep the file secret, and publish with --sign-with FILE. Give the public key to
-readers by another way than the nodes and mirrors. The file is an Ed25519 key in
-PKCS#8 PEM, as from `openssl genpkey -algorithm ed25519`. No node is needed."
+readers through a channel that the nodes and mirrors do not control. The file is
+an Ed25519 key in PKCS#8 PEM, as from `openssl genpkey -algorithm ed25519`.
+This command needs no node."
 )]
 pub(crate) struct Keygen {
     /// File to create, which only its owner may read; it must not exist

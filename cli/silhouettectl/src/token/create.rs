@@ -60,7 +60,7 @@ fn pattern(text: &str) -> Result<String, &'static str> {
     match text.trim() {
         "" => Err("a pattern is empty, and would fit no round"),
         pattern if pattern.contains(char::is_whitespace) => {
-            Err("ids of rounds have no blanks; separate patterns by commas")
+            Err("round ids cannot contain spaces; separate patterns by commas")
         }
         pattern => Ok(pattern.to_owned()),
     }

@@ -33,7 +33,7 @@ pub(super) struct Hashing {
     /// Time after which readers refuse the signature; publish again before then [default: 7d]
     #[arg(long, value_name = "DURATION", value_parser = signature_lifetime, requires_all = ["keys", "sign_with"])]
     valid_for: Option<Duration>,
-    /// Length of each key's fingerprint, 5 to 16; 5 halves the nodes' memory, but an unlisted key then matches on rare occasions. A list with exceptions within its entries gets at least 10 [default: 10]
+    /// Length of each key's fingerprint, from 5 to 16. Five bytes halve the nodes' memory, but allow rare false positives. A list with exceptions within its entries gets at least 10 [default: 10]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(5..=16), requires = "keys")]
     fingerprint_bytes: Option<u8>,
 }
@@ -117,7 +117,7 @@ impl Publish {
         }
         let published = publish.on_progress(|step| show_step(session.terminal, &bar, step)).await;
         drop(bar);
-        // Even a publication that fails may have deleted the spare list to make room.
+        // Even a publication that fails may have deleted the rollback list to make room.
         session.terminal.warn(&client.take_warnings());
         let published = published?;
         if let Some((list, cost)) = published.round.hashed_list().zip(published.cost) {
@@ -138,7 +138,7 @@ impl Publish {
                 "--format",
                 "the format is detected, and --column chooses the columns of a table",
             ),
-            (layout.header, "--header", "name the column by its title instead, with --column TITLE"),
+            (layout.header, "--header", "select the column by its name instead, with --column NAME"),
             (self.format.pairs.is_some(), "--pairs", "use --min-keys N to detect a file that was cut off"),
             (self.full_hint, "--full-hint", "hashed lists have the small hint, so leave it out"),
         ];

@@ -13,13 +13,13 @@ struct Flags {
     /// File or http(s) URL with the list; `-` reads standard input. With --keys, repeat it to join several sources
     #[arg(long, value_name = "FILE|URL", required_unless_present = "from_url_file")]
     from: Vec<Source>,
-    /// File with the URL of a source, in place of --from; keeps a key in that URL out of the arguments
+    /// File with the URL of a source, in place of --from; use it if the URL contains an API key
     #[arg(long, value_name = "FILE")]
     from_url_file: Vec<Source>,
-    /// File or URL with keys that must not be listed; may be repeated. A name frees only itself, and @@||name^ all below it
+    /// File or URL of an allowlist, whose keys are left out of the list; may be repeated. A plain name exempts only itself, and @@||name^ also exempts its subdomains
     #[arg(long, value_name = "FILE|URL", requires = "keys")]
     allow: Vec<Source>,
-    /// Columns of a table that have the keys and the values: titles, or numbers from 1. It belongs to the source before it
+    /// Columns of a table that have the keys and the values: their names, or their numbers, counting from 1. The flag applies to the source before it
     #[arg(long, value_name = "KEY[,VALUE]", requires = "keys")]
     column: Vec<Columns>,
     /// File with headers for the URL before it, one `Name: value` per line; they are sent only to that URL's own origin

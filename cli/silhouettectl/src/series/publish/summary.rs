@@ -67,7 +67,7 @@ impl SummaryDocument {
     pub(super) fn complete(&mut self, terminal: Terminal, cost: ListCost, false_hits_one_in: u64) {
         let parts = cost.parts;
         (self.parts, self.false_hits_one_in) = (Some(parts), Some(false_hits_one_in));
-        terminal.report_step(format_args!("parts: {parts}; false hits: {}", false_hits(false_hits_one_in)));
+        terminal.report_step(format_args!("parts: {parts}; false positives: {}", false_hits(false_hits_one_in)));
         self.cost.insert(cost.into()).lines().for_each(|line| terminal.report_step(line));
     }
 }

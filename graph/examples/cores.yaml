@@ -1,4 +1,4 @@
-# Estimates core numbers with four workers, one for each part that split.yaml has made.
+# Estimates core numbers with four workers, one for each partition that split.yaml has made.
 #
 # The cluster `demo` in the namespace `graphs` admits them by this rule in its `access`:
 #   {serviceAccount: {name: graph-worker}, role: Worker, worker: "w{completion}", rounds: ["friends-*"]}

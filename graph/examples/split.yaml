@@ -1,6 +1,6 @@
 # Splits a graph for four workers. Its edges and its public vertices come from
 #   kubectl create configmap friends --from-file friends.txt --from-file people.txt
-# Parts and ledgers outlive the Jobs: losing a ledger means forgetting what was published.
+# Partitions and ledgers outlive the Jobs: losing a ledger means forgetting what was published.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -16,7 +16,7 @@ kind: Job
 metadata:
   name: friends-split
 spec:
-  # Parts are never overwritten, so another attempt would fail as well.
+  # Partitions are never overwritten, so another attempt would fail as well.
   backoffLimit: 0
   template:
     spec:

@@ -1,18 +1,19 @@
-//! Differentially private computation on graphs whose edges are spread over workers.
+//! Graph analysis with local differential privacy, for graphs whose edges are spread over several workers.
 //!
 //! Each worker holds the neighbours of some vertices: a [`Partition`]. In each step it publishes a value for each of its
-//! vertices and reads those of their neighbours. What it publishes is protected by *local edge differential privacy*:
-//! all that others learn about any one edge is bounded by epsilon, which a [`Ledger`] beside the partition accounts for.
-//! The vertices, and which worker holds them, are public. So they are declared, and never taken from a worker's own edges.
+//! vertices and reads those of their neighbours. What it publishes is protected by *local differential privacy* for
+//! edges: epsilon limits what others can learn about any one edge. A [`Ledger`] beside the partition adds up the
+//! epsilon of all runs, and keeps the total within a privacy budget. The vertices, and which worker holds them, are
+//! public. So they are declared, and never taken from a worker's own edges.
 //!
-//! | module | has |
+//! | module or type | purpose |
 //! |---|---|
-//! | [`EdgeList`], [`VertexList`], [`Groups`], [`Partition`] | graphs from files, their declared vertices and groups, and their parts |
+//! | [`EdgeList`], [`VertexList`], [`Groups`], [`Partition`] | graphs from files, their declared vertices and groups, and their partitions |
 //! | [`privacy`] | [`Epsilon`], [`Ledger`], [`Plan`], and [`Private`] values, which only a ledger makes |
 //! | [`exchange`] | how workers agree and exchange values: through a cluster ([`Run`]) or in memory ([`Local`]) |
 //! | [`Computation`] | carries out a plan: agree, then charge, then publish |
-//! | [`algorithms`] | degrees, core numbers, low out-degree order, densest subgraph, triangles, clustering, edges between groups, Katz centrality |
-//! | [`simulation`], [`exact`] | how accurate they are |
+//! | [`algorithms`] | degrees, core numbers (k-core decomposition), low out-degree order, densest subgraph, triangles, clustering, edges between groups, Katz centrality |
+//! | [`simulation`], [`exact`] | measure the accuracy of the algorithms |
 //!
 //! # An algorithm of your own
 //! Declare a plan, then publish and read the neighbours' values. Here each vertex learns how many of its neighbours have

@@ -1,4 +1,4 @@
-//! A worker's part of a graph.
+//! A worker's partition of a graph.
 
 mod declared;
 mod error;

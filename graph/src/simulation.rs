@@ -82,7 +82,7 @@ enum Exact {
     OnDemand,
 }
 
-/// What the first of several workers finds, given an expression with these names for its run, part and ledger. A
+/// What the first of several workers finds, given an expression with these names for its run, partition and ledger. A
 /// closure would keep the future from being `Send`.
 macro_rules! with_workers {
     ($this:ident, $epsilon:ident, |$run:ident, $graph:ident, $ledger:ident| $call:expr) => {{

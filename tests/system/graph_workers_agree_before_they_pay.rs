@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 const PARTS: [&str; 2] = ["p/0.txt", "p/1.txt"];
 
-/// The ring in two parts, with a budget that allows runs without noise.
+/// The ring in two partitions, with a budget that allows runs without noise.
 async fn two_parties() -> Result<Parties> {
     two_parties_with(Configuration::short_times()).await
 }
@@ -24,7 +24,7 @@ async fn two_parties_with(configuration: Configuration) -> Result<Parties> {
     Ok(parties)
 }
 
-/// The command of a worker with its own part, in the run `r` of two workers.
+/// The command of a worker with its own partition, in the run `r` of two workers.
 fn work(worker: usize, arguments: &str) -> String {
     format!("{arguments} p/{worker}.txt --run r --worker w{worker} --workers 2")
 }
@@ -151,7 +151,7 @@ async fn each_vertex_needs_one_owner_and_each_worker_a_budget() -> Result<()> {
 
     let cases = [
         // These vertices do not fit into an offer.
-        ("--own 0,1,3,5,7,9,11 --vertices people.txt --budget 1", "the vertex 0 is in the parts of both"),
+        ("--own 0,1,3,5,7,9,11 --vertices people.txt --budget 1", "the vertex 0 is in the partitions of both"),
         ("--own 1,3,5,7,9,11 --vertices more.txt --budget 1", "do not agree on the vertices"),
         ("--own 1,3,5,7,9,11 --vertices people.txt --budget 0.5", "budget"),
     ];

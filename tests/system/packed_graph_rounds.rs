@@ -13,7 +13,7 @@ use silhouette_tests::system::parties::Parties;
 
 const PARTS: [&str; 3] = ["p/a.txt", "p/b.txt", "p/c.txt"];
 
-/// The ring in three uneven parts, and the command of each worker.
+/// The ring in three uneven partitions, and the command of each worker.
 async fn three_parties() -> Result<(Parties, impl Fn(&str) -> [String; 3])> {
     let parties = Parties::new(Version::Current).await?;
     let people =

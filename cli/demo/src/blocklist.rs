@@ -49,14 +49,15 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration) -> Result<Vec<R
         let tally = compare(&answers, Mode::Pir, &[is_listed.then_some(&Vec::new())])?;
         let verdict = if is_listed { format!("listed under {}", site(VISITED)) } else { "not listed".to_owned() };
         narration.say(&format!("a new client checks the signature, and learns that {url} is {verdict}"));
-        narration.say(&format!("that took {:.0} KB, of which no byte shows the URL", tally.bytes as f64 / 1_000.0));
+        narration.say(&format!("that took {:.0} KB, none of which reveals the URL", tally.bytes as f64 / 1_000.0));
         rows.push(Row { round, pairs: published.pairs, to_ready, tally });
     }
 
     let stranger = cluster.client()?.series(SERIES).verified_by([SigningKey::generate()?.public_key()])?;
     match stranger.get(url).await {
         Err(error) if error.known_reason() == Some(Reason::ListNotSigned) => {
-            narration.say(&format!("a client with another public key gets no verdict, but {}", error.reason()));
+            narration
+                .say(&format!("a client with another public key gets no verdict, but the error {}", error.reason()));
         }
         other => bail!("a client with another public key got {other:?}"),
     }

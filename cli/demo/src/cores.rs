@@ -16,7 +16,7 @@ const EPSILON: &str = "1";
 
 /// The workers estimate core numbers that anyone may see, which are then compared with the exact ones.
 pub(super) async fn run(cluster: &Cluster, narration: Narration, name: &str, graph: &Graph) -> Result<()> {
-    Narration::title(&format!("private core numbers of {name}, with epsilon {EPSILON}"));
+    Narration::title(&format!("k-core decomposition of {name}, with local differential privacy at epsilon {EPSILON}"));
     let vertices: Vec<_> = graph.vertices().collect();
     let lists: Vec<_> = vertices.iter().map(|&vertex| (vertex, graph.neighbours(vertex).collect())).collect();
     let (graph, epsilon) = (Partition::new(vertices, lists)?, EPSILON.parse::<Epsilon>()?);
@@ -28,7 +28,7 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration, name: &str, gra
         workers.push(async move { published_core_numbers(&run, part, &mut Ledger::in_memory(epsilon), epsilon).await });
     }
     let found = try_join_all(workers).await.context("cannot compute core numbers")?;
-    narration.say(&format!("{WORKERS} workers published {CORE_RELEASES} values with noise for each vertex"));
+    narration.say(&format!("{WORKERS} workers published {CORE_RELEASES} noisy values for each vertex"));
 
     narration.say("the estimates follow from these values alone, so they may be published too");
     let measures = Simulation::new(Algorithm::PublishedCoreNumbers, graph).of_vertices(&found[0]);

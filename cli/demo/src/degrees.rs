@@ -68,7 +68,7 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration, name: &str, gra
     Ok(vec![row(sum(reports.iter().map(|report| &report.forced))), row(sum(reports.iter().map(|report| &report.auto)))])
 }
 
-/// A worker and its part of the graph.
+/// A worker and its partition of the graph.
 struct Worker {
     number: u32,
     round: RoundUid,

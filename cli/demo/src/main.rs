@@ -2,7 +2,7 @@
 //!
 //! | round | shows |
 //! |---|---|
-//! | `degrees` | eight workers with a part of a graph each learn the mean degree of their vertices' neighbours |
+//! | `degrees` | eight workers, each with a partition of a graph, learn the mean degree of their vertices' neighbours |
 //! | `crowd` | 100,000 pairs, while the leader is killed; lookups on every node |
 //! | `few` | a round of three pairs, and a worker that publishes nothing |
 //! | `blocklist/N` | a series: a signed list of domains that is replaced under its name, and a verified lookup of a URL |

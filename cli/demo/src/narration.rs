@@ -54,7 +54,7 @@ pub(super) struct Row {
     pub(super) tally: Tally,
 }
 
-/// All rows, with titles.
+/// All rows, with column names.
 pub(super) fn table(rows: &[Row]) -> String {
     let mut table = Table::new();
     table.load_style(NOTHING);

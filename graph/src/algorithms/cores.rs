@@ -1,4 +1,5 @@
-//! Core numbers: the greatest *k* such that a vertex is in a subgraph where all have at least *k* neighbours.
+//! Core numbers (k-core decomposition): the greatest *k* such that a vertex is in a subgraph where all have at least
+//! *k* neighbours.
 //!
 //! Each vertex publishes its degree. Then each takes the *h-index* of its neighbours' values: the greatest *h* such that
 //! at least *h* of them have a value of at least *h*. Repeated, this converges to the core numbers (Lü, Zhou, Zhang and
@@ -46,7 +47,7 @@ pub async fn core_numbers(
     core_numbers_with(run, graph, ledger, epsilon, Some(releases)).await
 }
 
-/// Estimates core numbers that stay with the owners of the vertices: one for each vertex of the partition.
+/// Estimates the core number of each vertex of the partition (k-core decomposition), for its owner only.
 ///
 /// They use the exact lists of neighbours, so **they are confidential**: they reveal edges to their readers. Each release
 /// has an equal part of epsilon. With two, a run pays once for these and for [`published_core_numbers`].

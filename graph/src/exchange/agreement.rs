@@ -281,7 +281,7 @@ mod tests {
         #[test]
         fn a_share_has_the_indices_of_its_vertices(own in prop::collection::btree_set(0_usize..40, 0..40)) {
             let all: Vec<_> = (0..40).map(|index| index * index).collect();
-            let graph = Partition::new(all.clone(), own.iter().map(|&index| (all[index], Vec::new()))).expect("a part");
+            let graph = Partition::new(all.clone(), own.iter().map(|&index| (all[index], Vec::new()))).expect("a partition");
             prop_assert!(Share::of(&graph).indices().eq(own));
         }
     }

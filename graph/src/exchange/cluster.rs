@@ -126,10 +126,10 @@ pub struct Progress {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Warning {
-    /// The part was split from a graph without declared vertices.
+    /// The partition was split from a graph without declared vertices.
     #[error(
-        "the vertices of this part were taken from the edges, so they show who has an edge at all; declare them with \
-         split --vertices"
+        "the vertices of this partition were taken from the edges, so they reveal who has at least one edge; declare \
+         them with split --vertices"
     )]
     VerticesNotDeclared,
     /// A worker has published without agreeing.
@@ -140,13 +140,13 @@ pub enum Warning {
     /// The privacy of an algorithm depends on all workers reading the same, and single nodes are believed.
     #[error(
         "a node that shows workers different degrees could double what an edge costs; name three or more nodes as \
-         endpoints, and let a majority of them be believed"
+         endpoints, and trust only answers that a majority of them give"
     )]
     SingleNode,
     /// This worker reads by queries, and single nodes are believed.
     #[error(
         "a single node decides the answers to this worker's queries, and could learn its neighbours by lying; name three \
-         or more nodes as endpoints, and let a majority of them be believed"
+         or more nodes as endpoints, and trust only answers that a majority of them give"
     )]
     UncheckedAnswers,
     /// A worker reads by queries, and cannot make up for the neighbours that it leaves out.

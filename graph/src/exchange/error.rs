@@ -56,9 +56,11 @@ pub enum ExchangeError {
     #[error("the worker {0} is not among the workers that were named for the run")]
     NotAWorker(String),
     /// The ledger has been charged for this run under another worker's name, or with another number of workers or plan.
-    #[error("this part has joined the run {0} with another worker's name, number of workers or plan; repeat those")]
+    #[error(
+        "this partition has joined the run {0} with another worker's name, number of workers or plan; repeat those"
+    )]
     JoinedDifferently(String),
-    /// Workers were started with different arguments, or with parts of different graphs.
+    /// Workers were started with different arguments, or with partitions of different graphs.
     #[error("the workers do not agree on {subject}: this one has {own}, but {worker} has {other}; nothing was charged")]
     Disagreement {
         /// What differs, such as `epsilon`.
@@ -82,10 +84,10 @@ pub enum ExchangeError {
     /// Another worker's ledger has too little left.
     #[error("the ledger of {0} has too little of its budget left; nothing was charged")]
     CannotPay(String),
-    /// Some vertices are in no worker's part.
+    /// Some vertices are in no worker's partition.
     #[error(
-        "no worker has {count} of the vertices, such as {vertex}; every vertex needs a line in one part, and every part \
-         a worker; nothing was charged"
+        "no worker has {count} of the vertices, such as {vertex}; every vertex needs a line in one partition, and \
+         every partition needs a worker; nothing was charged"
     )]
     NoOwner {
         /// The name of the first.
@@ -93,8 +95,8 @@ pub enum ExchangeError {
         /// How many there are.
         count: usize,
     },
-    /// A vertex is in the parts of two workers.
-    #[error("the vertex {vertex} is in the parts of both {} and {}; nothing was charged", .workers[0], .workers[1])]
+    /// A vertex is in the partitions of two workers.
+    #[error("the vertex {vertex} is in the partitions of both {} and {}; nothing was charged", .workers[0], .workers[1])]
     TwoOwners {
         /// Its name.
         vertex: String,
@@ -115,8 +117,8 @@ pub enum ExchangeError {
         /// The workers that have not published, as far as their names are known.
         missing: String,
     },
-    /// Workers have parts of different graphs, or a vertex belongs to none or to two of them.
-    #[error("round {0} does not have one value for each vertex; do all workers have parts of the same graph?")]
+    /// Workers have partitions of different graphs, or a vertex belongs to none or to two of them.
+    #[error("round {0} does not have one value for each vertex; do all workers have partitions of the same graph?")]
     Incomplete(String),
     /// This worker has not published to the round that it wants to read.
     #[error("this worker has not published to round {0} yet")]

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | SNAP, KONECT | comments, then two vertices per line, optionally with a time or weight |
 //! | Matrix Market, Network Repository, DIMACS | a line with sizes, then two vertices per line |
-//! | OGB, Gephi, pandas, R, LDBC, Neo4j | a table, with or without column titles |
+//! | OGB, Gephi, pandas, R, LDBC, Neo4j | a table, with or without a header row |
 //! | `NetworkX` | `write_edgelist`: two vertices and a Python dictionary; `write_adjlist`: a vertex and its neighbours |
 //! | numpy, `PyTorch` Geometric | an adjacency matrix; an `edge_index` of two lines |
 //!

@@ -104,8 +104,8 @@ impl Groups {
         groups.map_err(|problem| GroupsError::File { path: path.as_ref().to_owned(), problem: Box::new(problem) })
     }
 
-    /// Parses a list with a vertex and its group in each line. The group is in the column with the given title, or else
-    /// in one titled `group`, or else in the second of two.
+    /// Parses a list with a vertex and its group in each line. The group is in the column with the given name, or else
+    /// in one named `group`, or else in the second of two.
     pub fn parse(content: &[u8], column: Option<&str>, vertices: &Vertices) -> Result<Self, GroupsError> {
         let entries = read_entries(content, Attribute::Group(column))?;
         Self::new(vertices, entries.into_iter().filter_map(|(vertex, group)| Some((vertex, group?))))
@@ -170,8 +170,8 @@ mod tests {
         for (text, column, message) in [
             ("ann a\nbo b\n", None, "1 of the graph's vertices have no group, such as cy"),
             ("name,team\nann,a\nbo,\ncy,a\n", None, "line 3 does not have"),
-            ("name,team,age\nann,a,1\n", None, "choose it with --by; the titles are name, team, age"),
-            ("name,team\nann,a\n", Some("taem"), "the titles are name, team"),
+            ("name,team,age\nann,a,1\n", None, "choose it with --by; the columns are name, team, age"),
+            ("name,team\nann,a\n", Some("taem"), "the columns are name, team"),
             ("ann red\nbo RED.\ncy blue\n", None, "\"RED.\" and \"red\" differ only in spelling"),
             ("ann \u{e9}\nbo e\u{301}\ncy blue\n", None, "differ only in spelling"),
             ("ann\nbo\ncy\n", None, "cannot tell which column has the groups"),

@@ -4,7 +4,7 @@ use std::{borrow::Cow, iter};
 
 use silhouette_text::{NAMED_SEPARATOR, lines, named_separator, records};
 
-/// How many rows are looked at to find the separator and the titles.
+/// How many rows are looked at to find the separator and the header row.
 pub(crate) const FIRST_ROWS: usize = 20;
 /// How many rows are kept to judge a table by.
 pub(crate) const SAMPLE_ROWS: usize = 1_000;
@@ -100,7 +100,7 @@ impl<'a> Table<'a> {
         self.rows().find(|row| row.fields.iter().any(|field| field.contains('\n'))).map(|row| row.line)
     }
 
-    /// The fields of the last comment above the rows, where some programs write the titles.
+    /// The fields of the last comment above the rows, where some programs write the column names.
     pub(crate) fn last_comment(&self) -> Option<Row<'a>> {
         let above = (1..).zip(lines(self.text)).take_while(|(_, line)| !self.is_data(line));
         let (line, text) = above.filter(|(_, line)| !line.trim().is_empty()).last()?;

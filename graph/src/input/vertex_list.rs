@@ -17,12 +17,12 @@ use crate::{
     vertices::{find_alike, number},
 };
 
-/// Titles of the column that says who owns a vertex.
+/// Names of the column that says who owns a vertex.
 const WORKER_TITLES: [&str; 6] = ["worker", "party", "owner", "part", "partition", "site"];
 
 /// The declared vertices of a graph, and optionally the worker of each.
 ///
-/// A file has a vertex in each line. A second column, without a title or titled `worker`, has its worker.
+/// A file has a vertex in each line. A second column, unnamed or named `worker`, has its worker.
 ///
 /// ```
 /// use silhouette_graph::VertexList;
@@ -64,10 +64,10 @@ pub enum VertexListProblem {
     /// A vertex is listed twice.
     #[error("lines {0} and {1} have the same vertex; this must be a list of vertices, not of edges")]
     Repeated(usize, usize),
-    /// The column with the groups is missing or in doubt. The file has these titles.
+    /// The column with the groups is missing or in doubt. The file has these column names.
     #[error("cannot tell which column has the groups; {}", match .0.as_slice() {
         [] => "give a vertex and its group in each line".to_owned(),
-        titles => format!("choose it with --by; the titles are {}", titles.join(", ")),
+        titles => format!("choose it with --by; the columns are {}", titles.join(", ")),
     })]
     NoGroups(Vec<String>),
     /// Two workers are probably one, with two spellings.
@@ -101,7 +101,7 @@ impl VertexList {
         alike.map_or(Ok(list), Err)
     }
 
-    /// Whether a column with this title has the workers, as `worker` and `party` do.
+    /// Whether a column with this name has the workers, as `worker` and `party` do.
     pub fn is_worker_title(title: &str) -> bool {
         Attribute::Worker.has_title(title)
     }
@@ -137,7 +137,7 @@ impl VertexList {
 pub(crate) enum Attribute<'a> {
     /// Its worker, if any.
     Worker,
-    /// Its group, perhaps in the column with this title.
+    /// Its group, perhaps in the column with this name.
     Group(Option<&'a str>),
 }
 
@@ -149,7 +149,7 @@ impl Attribute<'_> {
         }
     }
 
-    /// The columns of the vertex and of the attribute, given the titles.
+    /// The columns of the vertex and of the attribute, given the column names.
     fn columns(self, titles: &Row<'_>) -> Result<(usize, Option<usize>), VertexListProblem> {
         let fields = &titles.fields;
         let titled = fields.iter().position(|title| self.has_title(title));

@@ -85,7 +85,7 @@ impl Partition {
         edges.filter(|(one, other)| one < other)
     }
 
-    /// The part of a party that knows only the edges of its `own` vertices. Other edges are left out.
+    /// The partition of a party that knows only the edges of its `own` vertices. Other edges are left out.
     ///
     /// ```
     /// use silhouette_graph::{EdgeList, Partition, VertexList};

@@ -59,13 +59,13 @@ pub enum PartitionError {
     /// A worker's name cannot be the name of its file.
     #[error("\"{}\" cannot be the name of a worker's file", .0.escape_debug())]
     WorkerName(String),
-    /// A part, a ledger or another file is there already.
+    /// A partition, a ledger or another file is there already.
     #[error("{} already exists{}", .0.display(), advice_about(.0))]
     Exists(PathBuf),
-    /// A part was to be replaced, but there is no ledger at this path, or none in this directory.
+    /// A partition was to be replaced, but there is no ledger at this path, or none in this directory.
     #[error("there is no ledger to keep at {}; check the name, or move the ledger there", .0.display())]
     NoLedger(PathBuf),
-    /// A part was to be replaced, with another budget than its ledger has.
+    /// A partition was to be replaced, with another budget than its ledger has.
     #[error("{} has a budget of {budget}, which cannot be changed; leave out --budget", .path.display())]
     OtherBudget {
         /// The ledger.
@@ -73,21 +73,24 @@ pub enum PartitionError {
         /// Its budget.
         budget: Epsilon,
     },
-    /// A part was to be replaced by that of another party.
-    #[error("{} has none of these vertices, so it is another party's part; check its name and the worker", .0.display())]
+    /// A partition was to be replaced by that of another party.
+    #[error(
+        "{} has none of these vertices, so it is another party's partition; check its name and the worker",
+        .0.display()
+    )]
     OtherParty(PathBuf),
     /// A partition's ledger cannot be made.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
 }
 
-/// A part in another place would have a new ledger, so that is advised only where some other file is in the way.
+/// A partition in another place would have a new ledger, so that is advised only where some other file is in the way.
 fn advice_about(path: &Path) -> &'static str {
     if Partition::is_part_file(path) || path.is_dir() && path.extension().is_some_and(|extension| extension == "ledger")
     {
         "; add --replace to write the new edges and vertices, and keep the budget and what was spent"
     } else {
-        ", and is not a part; remove the file, or choose another name"
+        ", and is not a partition; remove the file, or choose another name"
     }
 }
 

@@ -1,4 +1,4 @@
-//! The file of a part: two comments, then a vertex and its neighbours in each line.
+//! The file of a partition: two comments, then a vertex and its neighbours in each line.
 //!
 //! ```text
 //! # silhouette-graph partition 1
@@ -9,8 +9,8 @@
 //! Names take the place of numbers, in double quotes if they contain a space or could be taken for numbers. A `+` before
 //! the list of all vertices says that they were not declared.
 //!
-//! Workers of version 0.2 read parts with numbers too. They ignore the `+`, refuse any further comment, and take a file with
-//! another first line for an edge list.
+//! Workers of version 0.2 read partitions with numbers too. They ignore the `+`, refuse any further comment, and take a
+//! file with another first line for an edge list.
 
 use std::{
     collections::HashSet,
@@ -34,12 +34,13 @@ use crate::{
 
 const HEADER: &str = "# silhouette-graph partition 1";
 const VERTICES: &str = "# all vertices:";
-/// Marks the parts of a graph whose vertices were not declared.
+/// Marks the partitions of a graph whose vertices were not declared.
 const NOT_DECLARED: char = '+';
 /// How many letters of a comment may be wrong, for it still to be recognised.
 const MAX_TYPOS: usize = 2;
 
-/// Whether a text is meant to be a part, even if its first lines are not quite right. It must never be read as an edge list.
+/// Whether a text is meant to be a partition, even if its first lines are not quite right. It must never be read as an
+/// edge list.
 pub(crate) fn is_part(text: &str) -> bool {
     let mut first = lines(text).filter(|line| !line.trim().is_empty()).take(FIRST_ROWS);
     first.any(|line| is_header(line) || listed_vertices(line).is_some())
@@ -61,7 +62,7 @@ fn listed_vertices(line: &str) -> Option<&str> {
     (strsim::osa_distance(&simplified(title), &simplified(VERTICES)) <= MAX_TYPOS).then_some(listed)
 }
 
-/// Reads enough of a file to tell whether it is [a part](Partition::is_part) or a result.
+/// Reads enough of a file to tell whether it is [a partition](Partition::is_part) or a result.
 pub fn read_start(path: &Path) -> io::Result<Vec<u8>> {
     const START_BYTES: u64 = 1 << 16;
     let mut start = Vec::new();
@@ -76,7 +77,7 @@ impl Partition {
     }
 
     /// Like [`open`](Self::open), with the ends of an edge list's edges in these columns if they are given. It also says
-    /// how an edge list was understood; for a part, that is `None`.
+    /// how an edge list was understood; for a partition file, that is `None`.
     pub fn open_with(
         path: impl AsRef<Path>,
         columns: Option<&Columns>,
@@ -107,13 +108,13 @@ impl Partition {
         Ok((Self::whole(&graph), Some(reading)))
     }
 
-    /// Whether a file's first bytes are those of a part.
+    /// Whether a file's first bytes are those of a partition.
     pub fn is_part(start: &[u8]) -> bool {
         // The last character may have been cut off.
         decode(start).map_or_else(|_| is_part(&String::from_utf8_lossy(start)), |text| is_part(&text))
     }
 
-    /// Whether there is a part at this path.
+    /// Whether there is a partition at this path.
     pub fn is_part_file(path: &Path) -> bool {
         // Opening a pipe would wait for a writer.
         path.is_file() && read_start(path).is_ok_and(|start| Self::is_part(&start))
@@ -202,7 +203,7 @@ fn read_comments(text: &str) -> Result<(Vertices, Origin), Problem> {
             None if all.is_none() && is_header(line) => {
                 has_header = true;
                 if !simplified(line).trim_start_matches(|character: char| !character.is_ascii_digit()).eq("1") {
-                    return Err((number, "a part of this version begins with \"# silhouette-graph partition 1\""));
+                    return Err((number, "a partition of this version begins with \"# silhouette-graph partition 1\""));
                 }
             }
             None if is_comment(line) => {}

@@ -1,4 +1,4 @@
-//! Finds spending that a new ledger would forget: that of other parts in its folder with the same vertices.
+//! Finds spending that a new ledger would forget: that of other partitions in its folder with the same vertices.
 
 use std::{
     cell::LazyCell,
@@ -10,8 +10,9 @@ use super::{Partition, split::files_in};
 use crate::{Epsilon, Ledger};
 
 impl Partition {
-    /// A warning if a new ledger for this part would forget what another in the same folder has spent on its vertices.
-    /// Call it before [`save`](Self::save). It is not an error, since that part may have the edges of another graph.
+    /// A warning if a new ledger for this partition would forget what another in the same folder has spent on its
+    /// vertices. Call it before [`save`](Self::save). It is not an error, since that partition may have the edges of
+    /// another graph.
     pub fn forgotten_spending(&self, path: &Path) -> Option<String> {
         if Self::ledger_of(path).exists() {
             return None;
@@ -29,7 +30,7 @@ impl Partition {
             let (budget, entries) = Ledger::read(ledger).ok().filter(|(_, entries)| !entries.is_empty())?;
             let subject = match files.iter().find(|file| Self::ledger_of(file) == *ledger && Self::is_part_file(file)) {
                 Some(part) => overlaps(part).then_some("some of the same vertices")?,
-                None => Ledger::is_of_part(ledger).ok()?.then_some("a part that is no longer there")?,
+                None => Ledger::is_of_part(ledger).ok()?.then_some("a partition that is no longer there")?,
             };
             Some(format!(
                 "{} has spent {} of {budget} on {subject}, but a new ledger starts at 0; unless these are the edges of \

@@ -1,4 +1,4 @@
-//! Replaces parts after their edges or vertices have changed, and keeps their ledgers.
+//! Replaces partitions after their edges or vertices have changed, and keeps their ledgers.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -16,23 +16,23 @@ use crate::{Epsilon, Ledger, LedgerError};
 
 /// A worker whose ledger is in the directory of a split graph.
 struct Predecessor {
-    /// Where its part is, or was.
+    /// Where its partition is, or was.
     path: PathBuf,
-    /// The names of its vertices; `None` if its part has been removed.
+    /// The names of its vertices; `None` if its partition has been removed.
     vertices: Option<BTreeSet<String>>,
     budget: Epsilon,
     spent: Epsilon,
 }
 
 impl Partition {
-    /// Writes the partition in place of an earlier part, which may have been removed. The ledger keeps its budget and what
-    /// it has spent. Returns the budget, and warnings for the owner of the edges.
+    /// Writes the partition in place of an earlier one, which may have been removed. The ledger keeps its budget
+    /// and what it has spent. Returns the budget, and warnings for the owner of the edges.
     ///
-    /// Runs that have published from the earlier part cannot continue with this one.
+    /// Runs that have published from the earlier partition cannot continue with this one.
     ///
     /// # Errors
     /// Before anything is written: if there is no ledger, if `budget` is given and is not the ledger's, and if the file is
-    /// not a part or is that of another party.
+    /// not a partition or is that of another party.
     pub fn replace(
         &self,
         path: impl AsRef<Path>,
@@ -45,7 +45,7 @@ impl Partition {
         }
         let (kept, _) = Ledger::read(&ledger)?;
         check_budget(&ledger, kept, budget)?;
-        // A damaged part can be replaced too.
+        // A damaged partition can be replaced too.
         let taken = Self::open(path).map_or(0, |earlier| {
             let was_anothers = |name: &String| {
                 earlier.all.find(name).is_some_and(|vertex| earlier.vertices.binary_search(&vertex).is_err())
@@ -63,17 +63,17 @@ impl Partition {
         Ok((kept, (taken > 0).then_some(warning).into_iter().collect()))
     }
 
-    /// Replaces the parts that [`save_all`](Self::save_all) has written to a directory, and returns the files.
+    /// Replaces the partitions that [`save_all`](Self::save_all) has written to a directory, and returns the files.
     ///
     /// Each ledger keeps its budget, and a new worker gets the least of the budgets. A worker that takes over a vertex
-    /// inherits what the earlier owner has spent, if that is more. A worker that is left out loses its part, and keeps its
-    /// ledger. An interrupted call can be repeated.
+    /// inherits what the earlier owner has spent, if that is more. A worker that is left out loses its partition, and
+    /// keeps its ledger. An interrupted call can be repeated.
     ///
     /// `open` opens a ledger, as in `|path| Ledger::open(path).map(Box::new)`, or lends one that the process has open.
     ///
     /// # Errors
     /// Before anything is written: if the directory has no ledger, if a ledger is in use, if `budget` is given and is not
-    /// that of the ledgers, and if another file is in the place of a part.
+    /// that of the ledgers, and if another file is in the place of a partition.
     pub fn replace_all<L: DerefMut<Target = Ledger>>(
         parts: &[(String, Self)],
         directory: &Path,
@@ -89,13 +89,13 @@ impl Partition {
         }
         for path in &paths {
             check_replaceable(path)?;
-            // A part without its ledger may have been published from, so it gets no new one.
+            // A partition without its ledger may have been published from, so it gets no new one.
             if Self::is_part_file(path) && !Self::ledger_of(path).exists() {
                 return Err(PartitionError::NoLedger(Self::ledger_of(path)));
             }
         }
 
-        // All ledgers come first, while the earlier parts still show who had which vertex.
+        // All ledgers come first, while the earlier partitions still show who had which vertex.
         let left_out = |worker: &&Predecessor| !paths.contains(&worker.path);
         let unknown = earlier.iter().filter(|worker| worker.vertices.is_none() || left_out(worker));
         let (unknown, owners) = (unknown.max_by_key(|worker| worker.spent), owners(&earlier));
@@ -104,14 +104,15 @@ impl Partition {
             if !ledger.exists() {
                 Ledger::create_for_part(&ledger, least)?;
             }
-            // A vertex that no part has may have been in a removed one, or under another name in one that is left out.
+            // A vertex that no partition has may have been in a removed one, or under another name in one that is left
+            // out.
             let owners = part.own_names().filter_map(|name| owners.get(&*name).copied().or(unknown));
             if let Some(owner) = owners.max_by_key(|owner| owner.spent) {
                 open(&ledger)?.inherit(&owner.path.file_stem().unwrap_or_default().to_string_lossy(), owner.spent)?;
             }
         }
         parts.iter().zip(&paths).try_for_each(|((_, part), path)| part.overwrite(path))?;
-        // Such a part would spend a second budget on the same edges.
+        // Such a partition would spend a second budget on the same edges.
         let all: BTreeSet<_> = parts.iter().flat_map(|(_, part)| part.own_names()).collect();
         for worker in earlier.iter().filter(left_out) {
             if worker.vertices.as_ref().is_some_and(|vertices| !vertices.is_disjoint(&all)) {

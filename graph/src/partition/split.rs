@@ -1,4 +1,4 @@
-//! Divides a graph among workers, and saves parts with their ledgers.
+//! Divides a graph among workers, and saves partitions with their ledgers.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +21,7 @@ impl Partition {
         parts
     }
 
-    /// The part with some of its vertices, which are given in any order.
+    /// The partition with some of its vertices, which are given in any order.
     pub(super) fn part(&self, own: &[u64]) -> Result<Self, PartitionError> {
         let mut own = own.to_vec();
         own.sort_unstable();
@@ -64,17 +64,17 @@ impl Partition {
         Self::save_all(&self.named_parts(workers)?, directory.as_ref(), budget)
     }
 
-    /// The parts of [`split_to`](Self::split_to), each with the name of its worker.
+    /// The partitions of [`split_to`](Self::split_to), each with the name of its worker.
     pub fn numbered_parts(&self, workers: usize) -> Vec<(String, Self)> {
         self.split(workers).into_iter().enumerate().map(|(worker, part)| (worker.to_string(), part)).collect()
     }
 
-    /// The parts of [`split_among`](Self::split_among), each with the name of its worker.
+    /// The partitions of [`split_among`](Self::split_among), each with the name of its worker.
     pub fn named_parts(&self, workers: &BTreeMap<String, Vec<u64>>) -> Result<Vec<(String, Self)>, PartitionError> {
         workers.iter().map(|(worker, own)| Ok((worker.clone(), self.part(own)?))).collect()
     }
 
-    /// Saves parts as `WORKER.txt` in a directory, as [`split_to`](Self::split_to) does. Returns the files.
+    /// Saves partitions as `WORKER.txt` in a directory, as [`split_to`](Self::split_to) does. Returns the files.
     pub fn save_all(
         parts: &[(String, Self)],
         directory: &Path,
@@ -93,13 +93,13 @@ impl Partition {
     /// the ledger keeps what it has spent.
     ///
     /// # Errors
-    /// [`PartitionError::Exists`] if the file has another part, or the ledger another budget or another part's charges.
-    /// See [`replace`](Self::replace).
+    /// [`PartitionError::Exists`] if the file has another partition, or the ledger another budget or another
+    /// partition's charges. See [`replace`](Self::replace).
     pub fn save(&self, path: impl AsRef<Path>, budget: Epsilon) -> Result<(), PartitionError> {
         let (path, ledger) = (path.as_ref(), Self::ledger_of(&path));
         check_name(path)?;
         let is_saved = path.exists();
-        // A part without its ledger may have been published from, so it gets no new one.
+        // A partition without its ledger may have been published from, so it gets no new one.
         if is_saved && !(ledger.exists() && Self::open(path).is_ok_and(|saved| saved == *self)) {
             return Err(PartitionError::Exists(path.to_owned()));
         }
@@ -121,8 +121,8 @@ impl Partition {
         path.as_ref().with_extension("ledger")
     }
 
-    /// The ledger that was made for an edge list, if there is one. That of a part with the same stem is not the edge
-    /// list's, although [`ledger_of`](Self::ledger_of) gives both files the same path.
+    /// The ledger that was made for an edge list, if there is one. That of a partition with the same stem is not the
+    /// edge list's, although [`ledger_of`](Self::ledger_of) gives both files the same path.
     pub fn ledger_of_edge_list(path: impl AsRef<Path>) -> Result<Option<PathBuf>, PartitionError> {
         let path = path.as_ref();
         let ledger = Self::ledger_of(path::absolute(path).map_err(unusable(path))?);
@@ -136,12 +136,12 @@ impl Partition {
 
 pub(super) fn check_name(path: &Path) -> Result<(), PartitionError> {
     if path == Partition::ledger_of(path) {
-        return Err(PartitionError::Inconsistent("the name of a part must not end with .ledger"));
+        return Err(PartitionError::Inconsistent("the name of a partition must not end with .ledger"));
     }
     Ok(())
 }
 
-/// Where these parts are in a directory.
+/// Where these partitions are in a directory.
 pub(super) fn paths_of(parts: &[(String, Partition)], directory: &Path) -> Result<Vec<PathBuf>, PartitionError> {
     let path = |(worker, _): &(String, Partition)| {
         if worker.is_empty() || worker.starts_with('.') || worker.contains(['/', '\0']) {

@@ -32,7 +32,8 @@ pub enum LedgerError {
     },
     /// The partition is not the one that the run's earlier releases came from.
     #[error(
-        "the part has changed since the run {0} published from it; restore the part, or choose another name for the run"
+        "the part has changed since the run {0} published from it; restore the partition file, or choose another name \
+         for the run"
     )]
     PartChanged(String),
     /// A release is not in the plan of its computation.
@@ -48,7 +49,7 @@ pub enum LedgerError {
     #[error("{} already exists; a ledger is never overwritten", .0.display())]
     Exists(PathBuf),
     /// The ledger that was opened is no longer at its path.
-    #[error("{} was deleted or replaced after it was opened; open the part again", .0.display())]
+    #[error("{} was deleted or replaced after it was opened; open the partition again", .0.display())]
     Replaced(PathBuf),
     /// Another process has opened it.
     #[error("{} is in use by another process", .0.display())]

@@ -1,8 +1,8 @@
 //! The key of a ledger's digests.
 //!
-//! A ledger notices by digests that a part or its values have changed during a run. Anyone could test a guess of edges
-//! against a plain digest, so they have a random key. The key is beside the ledger, not in it, so that the whole ledger
-//! can be given to an auditor.
+//! A ledger notices by digests that a partition or its values have changed during a run. Anyone could test a guess of
+//! edges against a plain digest, so they have a random key. The key is beside the ledger, not in it, so that the whole
+//! ledger can be given to an auditor.
 
 use std::{
     fmt, fs,

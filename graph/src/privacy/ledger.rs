@@ -70,7 +70,7 @@ impl Ledger {
         Self::open(path).map(drop)
     }
 
-    /// Whether a ledger is known to be that of a part.
+    /// Whether a ledger is known to be that of a partition.
     pub(crate) fn is_of_part(path: &Path) -> Result<bool, LedgerError> {
         records::is_of_part(path)
     }

@@ -32,7 +32,7 @@ const PRIVATE_FILE: u32 = 0o600;
 struct Header {
     format: u32,
     budget: Epsilon,
-    /// Whether it was made for a part. Versions up to 0.3 do not say.
+    /// Whether it was made for a partition. Versions up to 0.3 do not say.
     #[serde(default, skip_serializing_if = "Not::not")]
     part: bool,
 }
@@ -233,7 +233,7 @@ pub(super) fn read(path: &Path) -> Result<(Epsilon, Vec<Entry>), LedgerError> {
     read_all(path).map(|(header, entries)| (header.budget, entries))
 }
 
-/// Whether a ledger was made for a part, or has been in a run that only parts can join.
+/// Whether a ledger was made for a partition, or has been in a run that only partitions can join.
 pub(super) fn is_of_part(path: &Path) -> Result<bool, LedgerError> {
     Ok(read_all(path)?.0.part || path.join(ATTEMPTS).exists())
 }

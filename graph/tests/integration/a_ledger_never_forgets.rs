@@ -75,14 +75,14 @@ fn splitting_again_overwrites_nothing() {
     let graph = Partition::whole(&EdgeList::parse(b"1 2\n2 3\n3 1\n3 4\n9 9\n").expect("a graph"));
     let parts = graph.split_to(2, folder.path().join("parts"), epsilon("1")).expect("it is split");
     for (path, part) in parts.iter().zip(graph.split(2)) {
-        assert_eq!(Partition::open(path).expect("a part"), part);
+        assert_eq!(Partition::open(path).expect("a partition"), part);
         let mode = |path: &Path| fs::metadata(path).expect("it is there").permissions().mode() & 0o777;
         assert_eq!((mode(path), mode(&Partition::ledger_of(path))), (0o600, 0o700));
     }
     let mut ledger = Ledger::open(Partition::ledger_of(&parts[1])).expect("a ledger");
     release(&mut ledger, "r1", "0.4").expect("it is in the budget");
     drop(ledger);
-    // Not even if the parts are gone.
+    // Not even if the partitions are gone.
     for path in &parts {
         fs::remove_file(path).expect("it was there");
     }
@@ -106,7 +106,7 @@ fn a_ledger_that_was_replaced_is_not_charged() {
 fn saving_a_part_again_keeps_its_ledger() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("mine.txt");
-    let part = |neighbour| Partition::new([1, 2, 3], [(1, vec![neighbour])]).expect("a part");
+    let part = |neighbour| Partition::new([1, 2, 3], [(1, vec![neighbour])]).expect("a partition");
     part(2).save(&path, epsilon("1")).expect("it is saved");
     let mut ledger = Ledger::open(Partition::ledger_of(&path)).expect("a ledger");
     release(&mut ledger, "r1", "0.4").expect("it is in the budget");

@@ -50,11 +50,11 @@ fn a_graph_is_the_same_from_every_program() {
         ("NetworkX write_adjlist", "#graph.py\n# GMT Wed Jul  5 06:59:31 2017\n# \n1 2 4 3\n2 3\n3 4\n4\n5\n"),
         ("a list of neighbours without its comments", "1 2 4 3\n2 3\n3 4\n4\n5\n"),
         ("pyTempNets", "time node1 node2\n10 1 2\n11 2 3\n12 3 4\n13 4 1\n14 1 3\n15 5 5\n"),
-        ("titles in a comment", "# time src dst\n10 1 2\n11 2 3\n12 3 4\n13 4 1\n14 1 3\n15 5 5\n"),
+        ("column names in a comment", "# time src dst\n10 1 2\n11 2 3\n12 3 4\n13 4 1\n14 1 3\n15 5 5\n"),
         ("TGB", "edgeid,SourceId,TargetId,Weight\n0,1,2,5\n1,2,3,5\n2,3,4,5\n3,4,1,5\n4,1,3,5\n5,5,5,5\n"),
         ("R's write.table", "\"a\" \"b\"\n\"1\" 1 2\n\"2\" 2 3\n\"4\" 3 4\n\"5\" 4 1\n\"7\" 1 3\n\"8\" 5 5\n"),
         ("R's write.csv", "\"\",\"V1\",\"V2\"\n\"1\",1,2\n\"2\",2,3\n\"3\",3,4\n\"4\",4,1\n\"5\",1,3\n\"6\",5,5\n"),
-        ("pandas without titles of its own", ",0,1\n0,1,2\n1,2,3\n2,3,4\n3,4,1\n4,1,3\n5,5,5\n"),
+        ("pandas without column names of its own", ",0,1\n0,1,2\n1,2,3\n2,3,4\n3,4,1\n4,1,3\n5,5,5\n"),
         ("an edge_index", "1 2 3 4 1 5\n2 3 4 1 3 5\n"),
         ("an edge_index through pandas", ",0,1,2,3,4,5\n0,1,2,3,4,1,5\n1,2,3,4,1,3,5\n"),
         ("a matrix in another order", ",3,1,2,5,4\n1,1,0,1,0,1\n2,1,1,0,0,0\n4,1,1,0,0,0\n3,0,1,1,0,1\n5,0,0,0,0,0\n"),
@@ -271,7 +271,7 @@ fn invalid_input_is_refused_with_its_line_or_format() {
         ("ann,bo\nNaN,bo\n", "line 2 does not have two vertices: it has a missing value"),
         ("# GMT today\n0 1\n15 {}\n15 0\n", "looks like a multiline adjacency list"),
         ("Source,Target\n4.91513E+11,4.91512E+11\n", "line 2 has a rounded number"),
-        ("from,to\nann,bo\nLee, Ann,bo\n", "line 3 has 3 fields, but there are 2 titles"),
+        ("from,to\nann,bo\nLee, Ann,bo\n", "line 3 has 3 fields, but there are 2 column names"),
         ("from,to,note\n1,2,\"open\n2,3,x\n3,4,x\n", "line 2 opens a quote"),
         ("0 1 0 1 1\n1 0 0 0 1\n1 1 0 0 0\n", "looks like a matrix"),
         ("<?xml version='1.0'?>\n<graphml>\n", "looks like GraphML"),
@@ -280,7 +280,7 @@ fn invalid_input_is_refused_with_its_line_or_format() {
         ("digraph G {\n a -> b\n}\n", "looks like Graphviz DOT"),
         ("*Vertices 2\n*Edges\n1 2\n", "looks like Pajek"),
         ("{\"source\": 1, \"target\": 2}\n", "looks like JSON"),
-        ("# silhouette-graph partition 1 \n# all vertices: 0-9\n1 2\n", "looks like a worker's part"),
+        ("# silhouette-graph partition 1 \n# all vertices: 0-9\n1 2\n", "looks like a worker's partition"),
     ] {
         assert!(refusal(file).contains(message), "{file}: {}", refusal(file));
     }

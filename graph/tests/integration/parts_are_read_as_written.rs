@@ -1,4 +1,4 @@
-//! Files of parts: written by `split`, edited by hand, and damaged.
+//! Files of partitions: written by `split`, edited by hand, and damaged.
 
 use std::fs;
 
@@ -29,7 +29,7 @@ fn an_invalid_part_is_refused_with_the_line_number() {
     }
     // By hand, in any order, with loops and repetitions.
     fs::write(&path, format!("{head}{vertices}4 1 1 4\r\n1 4 2\r\n")).expect("it can be written");
-    let part = Partition::open(&path).expect("a part");
+    let part = Partition::open(&path).expect("a partition");
     assert_eq!((part.vertices(), part.neighbours(0), part.neighbours(1)), (&[1, 4][..], &[2, 4][..], &[1][..]));
 }
 
@@ -92,7 +92,7 @@ fn a_part_is_the_same_after_it_was_written() {
     for (number, part) in parts.iter().enumerate() {
         let path = folder.path().join(number.to_string());
         part.write(&path).expect("it can be written");
-        assert_eq!(&Partition::open(&path).expect("a part"), part);
-        assert!(part.write(&path).is_err(), "a part is never overwritten");
+        assert_eq!(&Partition::open(&path).expect("a partition"), part);
+        assert!(part.write(&path).is_err(), "a partition is never overwritten");
     }
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use silhouette_graph::{Ledger, Local, Sensitivity};
 use tempfile::TempDir;
 
-/// A folder with `calls.txt`, and with that graph as the single part `p/0.txt`, whose budget is 1.
+/// A folder with `calls.txt`, and with that graph as the single partition `p/0.txt`, whose budget is 1.
 struct Folder(TempDir);
 
 impl Folder {
@@ -17,7 +17,7 @@ impl Folder {
         let calls = "time node1 node2\n100 ann bo\n101 bo cy\n102 cy ann\n103 cy di\n";
         fs::write(folder.0.path().join("calls.txt"), calls).expect("a file");
         let (_, messages) = folder.run("split calls.txt --workers 1 --to p", 0);
-        assert!(messages.contains("4 vertices in 1 part,") && messages.contains("--vertices"), "{messages}");
+        assert!(messages.contains("4 vertices in 1 partition,") && messages.contains("--vertices"), "{messages}");
         folder
     }
 
@@ -133,7 +133,7 @@ fn no_output_replaces_an_input_a_part_or_a_ledger() {
     for (line, message) in [
         ("degrees calls.txt --output ./calls.txt", "it is the input"),
         ("degrees p/0.txt --output p/0.txt", "it is the input"),
-        ("degrees calls.txt --output link.csv", "it is a worker's part"),
+        ("degrees calls.txt --output link.csv", "it is a worker's partition"),
         ("degrees p/0.txt --output p/0.ledger/spent.jsonl", "belongs to a ledger"),
         ("degrees p/0.txt --output p/0.ledger/releases/0", "belongs to a ledger"),
         ("degrees p/0.txt --output missing/x.csv", "its directory does not exist"),
@@ -230,13 +230,14 @@ fn a_part_is_replaced_only_by_its_own_party_and_with_its_ledger() {
     let before = folder.read("north.txt");
     for (arguments, message) in [
         ("north.txt --budget 2", "add --replace"),
-        ("north.csv --replace", "is not a part; remove the file, or choose another name"),
+        ("north.csv --replace", "is not a partition; remove the file, or choose another name"),
         ("nroth.txt --replace", "no ledger to keep at nroth.ledger"),
         ("north.txt --replace --budget 3", "has a budget of 2, which cannot be changed"),
     ] {
         folder.refuses(&format!("{part} {arguments}"), message);
     }
-    folder.refuses("part calls.txt --vertices people.csv --own di --to north.txt --replace", "another party's part");
+    folder
+        .refuses("part calls.txt --vertices people.csv --own di --to north.txt --replace", "another party's partition");
     assert_eq!((folder.read("north.txt"), &*folder.read("north.csv")), (before, "ann,bo\n"));
 
     let (_, messages) = folder.run(&format!("{part} north.txt --replace"), 0);
@@ -279,7 +280,7 @@ fn the_new_owner_of_a_vertex_inherits_the_greater_spending() {
     split("bbbca", "q --replace", 0);
     assert_eq!(spent("abcd"), ["1 of 3", "2 of 3", "2 of 3", "2 of 3"]);
     assert!(!folder.0.path().join("q/d.txt").exists());
-    // Without its part, any worker may have had the vertex.
+    // Without its partition, any worker may have had the vertex.
     folder.remove("q/c.txt");
     split("bbbaa", "q --replace", 0);
     assert_eq!(spent("a"), ["2 of 3"]);
@@ -318,7 +319,7 @@ fn a_new_ledger_beside_a_spent_one_for_the_same_vertices_gets_a_warning() {
     folder.write("copy.txt", &folder.read("south.txt"));
     warns("ledger copy.txt --create 1", "south.ledger has spent 0.5 of 1");
     folder.remove("south.txt");
-    warns(&part("south", "south-july"), "0.5 of 1 on a part that is no longer there");
+    warns(&part("south", "south-july"), "0.5 of 1 on a partition that is no longer there");
 }
 
 #[test]

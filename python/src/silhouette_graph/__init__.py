@@ -1,4 +1,8 @@
-"""Differentially private computation on graphs whose edges are spread over workers.
+"""Graph analysis with local differential privacy, for graphs whose edges are spread over several workers.
+
+Each worker holds a `Partition`, with the neighbours of its own vertices, and publishes only noisy values. Epsilon
+limits what others can learn about any one edge. The partition's ledger adds up the epsilon of all runs, and keeps the
+total within a privacy budget. The algorithms are methods of `Run`. This example estimates a k-core decomposition:
 
 >>> import silhouette_graph as sg
 >>> graph = sg.Partition.from_edges([(1, 2), (2, 3), (3, 1), (3, 4)])

@@ -192,7 +192,7 @@ def join(
     deadline: float | None,
     options: ConnectionOptions,
 ) -> Calls:
-    """Takes part in a run over a cluster."""
+    """Joins a run on a cluster."""
     if queries is not None and queries < 1:
         raise ValueError("queries is a number from 1")
     client, progress = connect_client(endpoints, **options), _native.Progress()

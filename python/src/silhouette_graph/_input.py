@@ -276,7 +276,7 @@ def column_order(frame: Any) -> list[int] | None:
     titles = list(frame.columns)
     if not hasattr(frame, "iloc") or len(titles) != len(frame) or titles == list(frame.index) == [*range(len(titles))]:
         return None
-    # A CSV file gives numbers in the index, and text in the titles.
+    # A CSV file gives numbers in the index, and text in the column names.
     positions, names = {str(title): at for at, title in enumerate(titles)}, list(map(str, frame.index))
     return [positions[name] for name in names] if sorted(names) == sorted(positions) else None
 

@@ -144,7 +144,7 @@ def read_vertices(vertices: Any) -> tuple[_native.VertexList, dict[str, Hashable
 
 
 def has_workers(title: Hashable, column: Any, *, is_first: bool) -> bool:
-    """Returns whether a column has workers. A first one with a title such as `site` may also have the vertices."""
+    """Returns whether a column has workers. A first one with a name such as `site` may also have the vertices."""
     is_certain = str(title).lower() == "worker"
     return is_certain or (
         _native.VertexList.is_worker_title(str(title)) and (not is_first or len(set(column)) < len(column))

@@ -37,16 +37,16 @@ def connect_async(
     deadline: float | None = None,
     **options: Unpack[ConnectionOptions],
 ) -> "AsyncRun":
-    """Takes part in a run over a cluster, for asyncio. It takes what `connect` takes.
+    """Joins a run on a cluster, for asyncio. It has the same arguments as `connect`.
 
     >>> import asyncio
     >>> import silhouette_graph as sg
-    >>> async def work(part):
-    ...     async with sg.connect_async(run="path-1", worker=part.stem, workers=2) as run:
-    ...         return (await run.degrees(sg.Partition(part), epsilon=1000)).edges
+    >>> async def work(path):
+    ...     async with sg.connect_async(run="path-1", worker=path.stem, workers=2) as run:
+    ...         return (await run.degrees(sg.Partition(path), epsilon=1000)).edges
     >>> async def main():
-    ...     parts = sg.split([(1, 2), (2, 3)], workers=2, to="parts", vertices=[1, 2, 3], budget=1000)
-    ...     return await asyncio.gather(*map(work, parts))
+    ...     paths = sg.split([(1, 2), (2, 3)], workers=2, to="parts", vertices=[1, 2, 3], budget=1000)
+    ...     return await asyncio.gather(*map(work, paths))
     >>> asyncio.run(main())
     [2.0, 2.0]
     """
@@ -64,7 +64,7 @@ class AsyncRun:
         return await self._result(self._calls.degrees(graph, epsilon))
 
     async def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int | None = None) -> CoreNumbers:
-        """Estimates core numbers of the partition's vertices, for their owner: they are **confidential**."""
+        """Estimates **confidential** core numbers of the partition's vertices; see `Run.core_numbers`."""
         return await self._result(self._calls.core_numbers(graph, epsilon, releases))
 
     async def published_core_numbers(self, graph: Partition, *, epsilon: Epsilon) -> VertexValues:
@@ -72,7 +72,7 @@ class AsyncRun:
         return await self._result(self._calls.published_core_numbers(graph, epsilon))
 
     async def low_out_degree_order(self, graph: Partition, *, epsilon: Epsilon) -> Array:
-        """Publishes an order of all vertices in which each has few neighbours behind it."""
+        """Publishes an order of all vertices in which each has few neighbours that come after it."""
         return await self._result(self._calls.low_out_degree_order(graph, epsilon))
 
     async def densest_subgraph(self, graph: Partition, *, epsilon: Epsilon) -> DenseSubgraph:
@@ -88,7 +88,7 @@ class AsyncRun:
         return await self._result(self._calls.clustering_coefficient(graph, epsilon))
 
     async def degree_histogram(self, graph: Partition, *, epsilon: Epsilon) -> Histogram:
-        """Publishes how many vertices have which degree."""
+        """Publishes a histogram of the degree distribution."""
         return await self._result(self._calls.degree_histogram(graph, epsilon))
 
     async def edges_between_groups(
@@ -136,11 +136,11 @@ class AsyncRun:
         return await self._result(self._calls.add_up(graph, round, totals, sensitivity))
 
     async def neighbours(self, graph: Partition, round: str) -> Neighbours:
-        """Reads what the neighbours of each vertex have published, once all workers have."""
+        """Reads what the neighbours of each vertex have published, after waiting for all workers."""
         return await self._result(self._calls.neighbours(graph, round))
 
     async def all(self, graph: Partition, round: str) -> VertexValues:
-        """Reads what all vertices have published, once all workers have."""
+        """Reads what all vertices have published, after waiting for all workers."""
         return await self._result(self._calls.all(graph, round))
 
     async def _result(self, call: Call[ResultT]) -> ResultT:

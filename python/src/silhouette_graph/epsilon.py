@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 import numpy as np
 
 Epsilon: TypeAlias = str | int | float | Decimal | Fraction | np.floating[Any] | np.integer[Any]
-"""What an edge costs over both of its ends. Numbers are rounded down to six decimal places."""
+"""The privacy cost for each edge, counting both of its ends. Numbers are rounded down to six decimal places."""
 
 SMALLEST = Decimal("0.000001")
 GREATEST = 1_000_000

@@ -1,4 +1,4 @@
-"""A worker's part of a graph."""
+"""A worker's partition of a graph."""
 
 from collections.abc import Hashable, Iterable, Mapping
 from decimal import Decimal
@@ -17,7 +17,9 @@ from ._labels import has_other_order, names_of, read_vertices, selected
 from .epsilon import Epsilon, exact
 from .errors import graph_error, warn
 
-NOT_DECLARED = "the vertices were taken from the edges, so they show who has an edge at all; pass vertices= to split"
+NOT_DECLARED = (
+    "the vertices were taken from the edges, so they reveal who has at least one edge; pass vertices= to split"
+)
 
 
 class Release(NamedTuple):
@@ -32,7 +34,7 @@ class Release(NamedTuple):
 
 
 class Saving(NamedTuple):
-    """How parts are saved."""
+    """How partitions are saved."""
 
     budget: str | None
     replace: bool
@@ -47,19 +49,19 @@ class Saving(NamedTuple):
 
 
 class Partition:
-    """The neighbours of a worker's vertices, and the ledger of what their edges have cost.
+    """A worker's share of a graph: the neighbours of its vertices, and the ledger that tracks its privacy budget.
 
-    It is read from a part's file, which `create` and `split` write, or from an edge list. An edge list is a whole
+    It is read from a partition file, which `create` and `split` write, or from an edge list. An edge list is a whole
     graph for `in_memory` and `simulate`; a run over a cluster refuses it, since its vertices show its edges.
 
-    Only one process can use a ledger at a time; `close` or the end of a `with` block frees it. A pickled copy reads
+    Only one process can use a ledger at a time; `close` or the end of a `with` block unlocks it. A pickled copy reads
     the same files again, and opens the ledger when it first needs it.
 
     Args:
         path: The file.
-        ledger: The ledger; if not given, the one beside the file. An edge list never uses that of a part.
-        budget: For an edge list without a ledger, what edges may cost until this process ends.
-        columns: The titles of the two columns with the ends of an edge, or their numbers from 1.
+        ledger: The ledger; by default the one beside the file. An edge list never picks up a partition's ledger.
+        budget: The privacy budget of an edge list without a ledger. Spending is remembered until this process ends.
+        columns: The two columns that hold the ends of an edge, by name or by number, counting from 1.
     """
 
     _opened: _native.Ledger | None
@@ -98,13 +100,15 @@ class Partition:
         Such numbers reveal edges despite the noise, even with `vertices=range(n)`, and the library cannot detect them.
 
         Args:
-            edges: A networkx graph, a data frame, a matrix, an `edge_index`, rows that begin with two ends, or a
-                dictionary of neighbours. Vertices are numbers or anything with a name of its own, and results have the
-                same objects.
-            vertices: Vertices, which matters for those without edges. They count as declared if they are all.
+            edges: A networkx graph, a data frame, a matrix, an `edge_index`, rows that begin with the two ends of an
+                edge, or a dictionary of neighbours. Vertices may be numbers or any objects with distinct names, and
+                results contain the same objects.
+            vertices: Vertices to include even if they have no edges. If you list every vertex of the graph, the
+                vertices count as declared.
             ledger: An existing ledger. `create` makes a new one.
-            budget: Without a ledger, what edges may cost until this process ends.
-            columns: The two columns with the ends of an edge: titles for a frame, and numbers from 1 for rows.
+            budget: The privacy budget, if there is no ledger. Spending is remembered until this process ends.
+            columns: The two columns that hold the ends of an edge. Give column names for a data frame, and column
+                numbers, counting from 1, for rows.
         """
         found, given = read_edges(edges, columns), selected(vertices)
         found = found._replace(vertices=vertex_array([*given.tolist(), *found.vertices.tolist()]))
@@ -130,7 +134,7 @@ class Partition:
         replace: bool = False,
         skip_undeclared: bool = False,
     ) -> Self:
-        """Writes the part and the ledger of a party that knows only its own edges, and returns the part.
+        """Writes the partition and the ledger of a party that knows only its own edges, and returns the partition.
 
         Calling it again with the same arguments opens what it wrote: the ledger keeps what it has spent.
 
@@ -138,17 +142,17 @@ class Partition:
         `nx.adjacency_matrix(G, nodelist=people)`. Otherwise they reveal edges; see `Partition.from_edges`.
 
         Args:
-            path: A file for the part. The ledger is made beside it.
+            path: The file to write the partition to. The ledger is made beside it.
             edges: The edges of the party's vertices: a file, or what `from_edges` takes.
             vertices: The public vertices of all parties: a file, an iterable, a dictionary from each vertex to its
-                worker, or a frame with a column of vertices and one titled `worker`.
-            worker: Owns the vertices that `vertices` lists for this worker.
-            own: Owns these vertices, or those that a Series or dictionary has `True` for.
-            budget: What an edge may cost over both of its ends, in all runs together. It is needed unless `replace` is
-                given, and cannot be changed.
-            columns: The two columns with the ends of an edge, if their titles do not show it.
-            replace: Replaces the part after edges or vertices have changed. The ledger keeps what it has spent.
-            skip_undeclared: Leaves out the edges of contacts that are not among `vertices`.
+                worker, or a frame with a column of vertices and one named `worker`.
+            worker: Your worker's name. The partition gets the vertices that `vertices` assigns to it.
+            own: Your own vertices, as an alternative to `worker`. A Series or dictionary may mark them with `True`.
+            budget: The privacy budget: the total epsilon that all runs together may spend. It is needed unless
+                `replace` is given, and cannot be changed.
+            columns: The two columns that hold the ends of an edge, if the column names do not make that clear.
+            replace: Replaces the partition after edges or vertices have changed. The ledger keeps what it has spent.
+            skip_undeclared: Skips edges to vertices that are not listed in `vertices`.
 
         >>> import silhouette_graph as sg
         >>> people = {"alice": "north", "bob": "north", "carol": "south"}
@@ -191,7 +195,7 @@ class Partition:
         self.close()
 
     def _load(self) -> list[str] | None:
-        """Reads the graph. Returns the doubts about an edge list, and `None` for a part."""
+        """Reads the graph. Returns the doubts about an edge list, and `None` for a partition file."""
         if isinstance(self._source[0], Path):
             self._native, doubts = result(_native.Partition.open(*self._source, None))
         else:
@@ -221,7 +225,7 @@ class Partition:
             raise ValueError("this partition is closed; open it again to use its ledger")
         path = self._ledger_path
         if self._opened is None and path is not None and not path.exists():
-            raise graph_error("LEDGER_MISSING", f"{path} does not exist; move the part's ledger there")
+            raise graph_error("LEDGER_MISSING", f"{path} does not exist; move the partition's ledger there")
         self._opened = self._opened or (_native.Ledger.open(path) if path else _native.Ledger.in_memory(self._budget))
         return self._opened
 
@@ -259,17 +263,17 @@ class Partition:
 
     @property
     def budget(self) -> Decimal:
-        """What an edge may cost over both of its ends."""
+        """The privacy budget: the total epsilon that may be spent on an edge, counting both of its ends."""
         return Decimal(self._ledger().budget)
 
     @property
     def spent(self) -> Decimal:
-        """What an edge has cost so far."""
+        """The epsilon that has been spent so far."""
         return Decimal(f"{sum((release.epsilon for release in self.releases), Decimal()).normalize():f}")
 
     @property
     def releases(self) -> list[Release]:
-        """Everything that was spent, in order."""
+        """All releases that the ledger was charged for, in order."""
         return [
             Release(run, round, Decimal(epsilon), mechanism, values, time)
             for run, round, epsilon, mechanism, values, time in self._ledger().releases
@@ -308,7 +312,7 @@ def whole_graph(graph: Any, columns: Columns | None, declared: Declared = None) 
         warn(listed.doubts)
         whole = result(_native.Partition.whole(listed, 0))
     if len(whole.vertices) < len(whole.all_vertices):
-        raise ValueError("this partition is a part of a graph; give the whole graph")
+        raise ValueError("this is only one partition of a graph; give the whole graph")
     return whole
 
 
@@ -323,7 +327,7 @@ def split(
     replace: bool = False,
     skip_undeclared: bool = False,
 ) -> list[Path]:
-    """Splits a whole graph into a file for each worker, each with a ledger beside it. Returns the files.
+    """Splits a whole graph into a partition file for each worker, each with a ledger beside it. Returns the files.
 
     **Rows of a matrix and numbers of vertices must come from the public vertex list**, as with
     `nx.adjacency_matrix(G, nodelist=people)`. Otherwise they reveal edges; see `Partition.from_edges`.
@@ -331,15 +335,16 @@ def split(
     Args:
         path: The graph: an edge list's file, or what `Partition.from_edges` takes.
         workers: The number of workers, unless `vertices` names them.
-        to: A directory for the parts and their ledgers.
-        budget: What an edge may cost over both of its ends, in all runs together. It is needed unless `replace` is
+        to: A directory for the partitions and their ledgers.
+        budget: The privacy budget: the total epsilon that all runs together may spend. It is needed unless `replace` is
             given, and cannot be changed.
         vertices: The public vertices, as `Partition.create` takes them. Without this they are taken from the edges,
-            and show who has an edge at all.
-        columns: The two columns with the ends of an edge, if their titles do not show it.
-        replace: Replaces the parts in `to` after edges or vertices have changed. Ledgers keep what they have spent, and
-            a worker that takes over a vertex inherits what its earlier owner has spent, if that is more.
-        skip_undeclared: Leaves out the edges of contacts that are not among `vertices`.
+            which reveals who has at least one edge.
+        columns: The two columns that hold the ends of an edge, if the column names do not make that clear.
+        replace: Replaces the partitions in `to` after edges or vertices have changed. Ledgers keep what they have
+            spent. If a vertex moves to another worker and its previous owner has spent more, the new owner inherits
+            that spending.
+        skip_undeclared: Skips edges to vertices that are not listed in `vertices`.
     """
     saving = Saving.of(budget, replace, skip_undeclared)
     declared = None if vertices is None else read_vertices(vertices)[0]

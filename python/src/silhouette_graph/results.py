@@ -51,7 +51,7 @@ class VertexValues:
 
 @dataclass(frozen=True, eq=False)
 class CoreNumbers(VertexValues):
-    """Core numbers of a worker's vertices. They are confidential."""
+    """Core numbers of a worker's vertices (k-core decomposition). They are confidential."""
 
     capped: npt.NDArray[np.bool_] = field(repr=False)
     """Whether each vertex has more neighbours than the run's `queries`, so that its core number comes from a sample."""
@@ -84,7 +84,7 @@ class Histogram:
     """How many vertices have a degree of 0, 1, 2 to 3, 4 to 7 and so on. It is public."""
 
     bins: list[Bin]
-    """The estimates, for all degrees that the graph has room for."""
+    """The estimates, for all degrees that are possible with this number of vertices."""
 
     standard_error: float
     """The standard deviation of the noise in each bin."""
@@ -109,7 +109,7 @@ class GroupEdges(dict[tuple[Hashable, Hashable], Estimate]):
 
 @dataclass(frozen=True, eq=False)
 class Centralities:
-    """The Katz centrality of each vertex: 1 without neighbours, and more the more walks begin there."""
+    """The Katz centrality of each vertex. It is 1 for an isolated vertex, and grows with the walks that begin there."""
 
     vertex: npt.NDArray[Any]
     """The vertices, in the order of their numbers or names."""
@@ -118,7 +118,7 @@ class Centralities:
     """Their centralities."""
 
     damping: float
-    """What each edge multiplies the weight of a walk by; networkx calls it `alpha`."""
+    """The factor by which each edge multiplies the weight of a walk; networkx calls it `alpha`."""
 
     def to_pandas(self) -> pd.Series[float]:
         """Returns a `pandas.Series` with the vertices as its index. It needs pandas."""
@@ -153,7 +153,7 @@ class Neighbours:
 
     @cached_property
     def vertices(self) -> list[npt.NDArray[Any]]:
-        """Whose values they are: `vertices[i]` has a neighbour for each value of `neighbours[i]`."""
+        """The neighbours themselves: `vertices[i]` has the vertex for each value of `neighbours[i]`."""
         return np.split(self._vertices, self.offsets[1:-1]) if len(self) else []
 
     def __getitem__(self, position: int) -> npt.NDArray[np.int64]:

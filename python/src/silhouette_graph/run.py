@@ -37,7 +37,7 @@ def connect(
     deadline: float | None = None,
     **options: Unpack[ConnectionOptions],
 ) -> "Run":
-    """Takes part in a run over a cluster.
+    """Joins a run on a cluster.
 
     Args:
         endpoints: Client addresses of nodes, as `silhouette_client.connect` takes them.
@@ -47,8 +47,8 @@ def connect(
         queries: Reads at most this many neighbours of each vertex by private queries, instead of downloading all.
             That takes less traffic for a worker with a few vertices in a large graph. Name three or more endpoints,
             so that no single node decides the answers.
-        packed: Publishes many values under one key, which is many times faster. All workers must ask for it. Graphs of
-            more than 1,048,576 vertices, and the rounds of a `plan`, are always packed.
+        packed: Publishes many values under one key, which is many times faster. Either all workers set it or none does.
+            Graphs of more than 1,048,576 vertices, and the rounds of a `plan`, are always packed.
         deadline: Seconds after which a call that still waits for workers fails, and names them. All steps of a `plan`
             count as one call.
         **options: Timeout and credentials, as `silhouette_client.connect` takes them.
@@ -69,9 +69,10 @@ def connect(
 
 
 def in_memory(run: str | None = None) -> "Run":
-    """Returns a run of one worker that has the whole graph. It takes no cluster, and charges the graph's ledger.
+    """Returns a run of one worker that has the whole graph. It needs no cluster, and charges the graph's ledger.
 
-    Without a name it gets a new one. Under an earlier run's name, the ledger repeats that run's releases.
+    If you omit `run`, a new name is generated. If you give an earlier run's name, the ledger repeats that run's
+    releases.
 
     >>> import silhouette_graph as sg
     >>> graph = sg.Partition.from_edges([(1, 2), (1, 3), (1, 4)], budget=1000)
@@ -84,34 +85,39 @@ def in_memory(run: str | None = None) -> "Run":
 class Run:
     """A worker's access to a run; made by `connect` or `in_memory`.
 
-    Each algorithm is a call that all workers make with the same arguments but their own partition. `epsilon` is what
-    the call costs an edge over both of its ends; the partition's ledger is charged only once all workers have agreed.
-    A worker that failed may make the same call again: it publishes the same values, at no further cost. Several
-    algorithms can share a run, each of them once.
+    Each algorithm is a call that all workers make with the same arguments but their own partition. `epsilon` is the
+    call's privacy cost for each edge, counting both of its ends. The partition's ledger is charged only once all
+    workers have agreed. A worker that failed may make the same call again: it publishes the same values, at no further
+    cost. Several algorithms can share a run, each of them once.
     """
 
     def __init__(self, calls: Calls) -> None:
         self._calls = calls
 
     def degrees(self, graph: Partition, *, epsilon: Epsilon) -> Degrees:
-        """Publishes noisy degrees. They also give the number of edges, and how many vertices have which degree."""
+        """Publishes noisy degrees. The result also estimates the number of edges and the degree distribution."""
         return self._result(self._calls.degrees(graph, epsilon))
 
     def core_numbers(self, graph: Partition, *, epsilon: Epsilon, releases: int | None = None) -> CoreNumbers:
-        """Estimates core numbers of the partition's vertices, for their owner.
+        """Estimates the core numbers of the partition's vertices (k-core decomposition), for their owner only.
 
-        They follow from the exact neighbours, so **they are confidential**: they reveal edges to their readers.
-        All workers give `releases`, or none does: the run then has two, or one if a worker has `queries`. With two,
-        this and `published_core_numbers` with the same epsilon are charged only once in a run.
+        The estimates use the exact neighbours, so **they are confidential**: they reveal edges to whoever reads them.
+
+        `releases` is the number of steps to divide epsilon among. Either all workers pass it or none does. The default
+        is two, or one if any worker uses `queries`. If one run includes both this call with two releases and
+        `published_core_numbers`, with the same epsilon, the ledger is charged only once.
         """
         return self._result(self._calls.core_numbers(graph, epsilon, releases))
 
     def published_core_numbers(self, graph: Partition, *, epsilon: Epsilon) -> VertexValues:
-        """Publishes estimated core numbers of all vertices, which anyone may see. They are less accurate."""
+        """Publishes estimated core numbers of all vertices (k-core decomposition).
+
+        Anyone may see them, but they are less accurate than those of `core_numbers`.
+        """
         return self._result(self._calls.published_core_numbers(graph, epsilon))
 
     def low_out_degree_order(self, graph: Partition, *, epsilon: Epsilon) -> Array:
-        """Publishes an order of all vertices in which each has few neighbours behind it."""
+        """Publishes an order of all vertices in which each has few neighbours that come after it."""
         return self._result(self._calls.low_out_degree_order(graph, epsilon))
 
     def densest_subgraph(self, graph: Partition, *, epsilon: Epsilon) -> DenseSubgraph:
@@ -123,15 +129,16 @@ class Run:
         return self._result(self._calls.triangles(graph, epsilon))
 
     def clustering_coefficient(self, graph: Partition, *, epsilon: Epsilon) -> Estimate:
-        """Publishes an estimate of how often two neighbours of a vertex are neighbours themselves.
+        """Publishes an estimate of the global clustering coefficient.
 
-        networkx calls it `transitivity`. It is not the average of local coefficients that Gephi reports. In one run,
-        this and `triangles` with the same epsilon are charged only once.
+        It measures how often two neighbours of a vertex are neighbours themselves, and networkx calls it
+        `transitivity`. It is not the average of local coefficients that Gephi reports. If one run includes both this
+        call and `triangles`, with the same epsilon, the ledger is charged only once.
         """
         return self._result(self._calls.clustering_coefficient(graph, epsilon))
 
     def degree_histogram(self, graph: Partition, *, epsilon: Epsilon) -> Histogram:
-        """Publishes how many vertices have which degree.
+        """Publishes a histogram of the degree distribution.
 
         If workers have many vertices, this is far more accurate than the histogram of `degrees`.
         """
@@ -145,9 +152,10 @@ class Run:
         Args:
             graph: The partition.
             groups: The group of each vertex of the whole graph, the same for all workers: a dictionary, a Series, or a
-                file with a vertex and its group in each line. It must not follow from the edges.
-            epsilon: What an edge costs over both of its ends.
-            by: The title of the file's column with the groups, unless that is `group` or the second of two.
+                file with a vertex and its group in each line. It must not be derived from the edges.
+            epsilon: The privacy cost for each edge, counting both of its ends.
+            by: The name of the file's column that holds the groups. The default is the column named `group`, or else
+                the second of two columns.
 
         >>> import silhouette_graph as sg
         >>> graph = sg.Partition.from_edges([(1, 2), (2, 3), (3, 1)], budget=1000)
@@ -165,16 +173,18 @@ class Run:
         releases: int = 3,
         refine: bool = False,
     ) -> Centralities:
-        """Publishes the Katz centrality of all vertices: the number of walks from each, of which long ones count less.
+        """Publishes the Katz centrality of all vertices.
+
+        Katz centrality counts the walks from a vertex, and gives longer walks less weight.
 
         Args:
             graph: The partition.
-            epsilon: What an edge costs over both of its ends.
-            damping: What each edge multiplies the weight of a walk by; by default half of the greatest that the graph
-                allows. In the same run, another costs nothing.
-            releases: In how many steps to spend epsilon.
-            refine: Returns better centralities, for the partition's vertices only. They use the exact neighbours, so
-                **they are confidential**.
+            epsilon: The privacy cost for each edge, counting both of its ends.
+            damping: The factor by which each edge multiplies the weight of a walk. The default is half of the largest
+                factor that the graph allows. Trying another factor in the same run costs no further epsilon.
+            releases: The number of steps to divide epsilon among.
+            refine: Returns more accurate centralities, for the partition's vertices only. They use the exact
+                neighbours, so **they are confidential**.
         """
         return self._result(self._calls.katz_centrality(graph, epsilon, damping, releases, refine))
 
@@ -188,9 +198,9 @@ class Run:
         Args:
             graph: The partition.
             name: The name of the algorithm. Workers compare it, so include any arguments that they must share.
-            rounds: The name and epsilon of each round, in the same order for all workers. The first is released first.
-                Later ones may be left out, and then cost nothing.
-            totals: For each of these rounds that is for `add_up`, its number of totals.
+            rounds: The name and epsilon of each round, in the same order for all workers. You must release the first
+                round first. You may skip later rounds, which then cost nothing.
+            totals: The number of totals in each round that you will pass to `add_up`.
         """
         self._result(self._calls.plan(graph, name, rounds, totals))
 
@@ -207,14 +217,15 @@ class Run:
 
         Args:
             graph: The partition.
-            round: A round of a `plan`, or a name that this run has not used. Workers then agree on this release alone.
+            round: A round of a `plan`, or a name that this run has not used. Without a plan, the workers agree
+                separately on this release.
             values: A whole number or a boolean for each of the partition's vertices. A Series, dictionary or result is
                 matched by its labels, which must be exactly `graph.vertices`. **A list or array must be in the order of
                 `graph.vertices`.** A value may depend on the neighbours of its own vertex, and on what is public.
-            epsilon: What an edge costs over both of its ends, unless a plan says so.
+            epsilon: The privacy cost for each edge, counting both of its ends. Omit it for a round of a plan.
             sensitivity: The most by which adding or removing one edge of a vertex can change its value: one number, or
                 one for each vertex, matched like `values`. **The privacy of the edges depends on this being right.**
-                It is public, so it must not follow from the edges. Without it, the call warns and assumes 1. With
+                It is public, so it must not be derived from the edges. Without it, the call warns and assumes 1. With
                 `queries`, an edge can also replace one value that `neighbours` has read by another, which doubles the
                 sensitivity of a sum of values with both signs.
 
@@ -253,11 +264,11 @@ class Run:
         return self._result(self._calls.add_up(graph, round, totals, sensitivity))
 
     def neighbours(self, graph: Partition, round: str) -> Neighbours:
-        """Reads what the neighbours of each vertex have published, once all workers have."""
+        """Reads what the neighbours of each vertex have published, after waiting for all workers."""
         return self._result(self._calls.neighbours(graph, round))
 
     def all(self, graph: Partition, round: str) -> VertexValues:
-        """Reads what all vertices have published, once all workers have."""
+        """Reads what all vertices have published, after waiting for all workers."""
         return self._result(self._calls.all(graph, round))
 
     def _result(self, call: Call[ResultT]) -> ResultT:

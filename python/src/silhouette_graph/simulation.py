@@ -62,7 +62,7 @@ class Plot:
 
 @dataclass(frozen=True)
 class Simulated:
-    """How far results were off. It prints as a table."""
+    """The accuracy of simulated runs. It prints as a table."""
 
     epsilon: list[str]
     """The epsilon of each run."""
@@ -74,9 +74,9 @@ class Simulated:
     """What was simulated."""
 
     own_degrees: list[dict[str, float]] = field(default_factory=list)
-    """For each run and each measure of a confidential result, the figure that parties get from their own degrees.
+    """The baseline for a confidential result: each run's figures if parties use their own degrees as estimates.
 
-    These cost no budget, so a run is worth its epsilon only if it does better.
+    The baseline costs no privacy budget, so a run is worth its epsilon only if it does better.
     """
 
     def _runs(self) -> tuple[_Runs, _Runs]:
@@ -84,7 +84,7 @@ class Simulated:
         return measures, list(zip(self.epsilon, self.own_degrees, strict=False))
 
     def plot(self) -> Plot:
-        """Draws each measure over epsilon."""
+        """Plots each measure against epsilon."""
         return Plot(_native.plot(self.title, *self._runs()))
 
     def __repr__(self) -> str:
@@ -118,20 +118,22 @@ def simulate(
 ) -> Simulated:
     """Runs an algorithm in memory with the noise that it has over a cluster, and compares with the exact result.
 
-    So its figures are confidential. Nothing is taken from a ledger. Where the result itself is confidential, as that
-    of `cores` is, it is compared with what parties get for free from their own degrees.
+    The figures come from the exact result, so keep them confidential. No ledger is charged. If the algorithm's result
+    is confidential, as with `cores`, there is also a baseline: how well parties do by using their own degrees as
+    estimates, which costs no epsilon.
 
     Args:
         graph: An edge list's file, a partition that has the whole graph, or what `Partition.from_edges` takes.
         algorithm: The name of the algorithm, as `silhouette-graph simulate` takes it, such as `published-cores`.
-        epsilon: What an edge costs over both of its ends; several are compared.
-        runs: How often to run it for each epsilon.
-        columns: The two columns with the ends of an edge, if their titles do not show it.
+        epsilon: The privacy cost for each edge, counting both of its ends. Give several values to compare them.
+        runs: How many times to run it for each epsilon.
+        columns: The two columns that hold the ends of an edge, if the column names do not make that clear.
         workers: The number of workers. Triangles, clustering coefficients, histograms and edges between groups are
-            more accurate with fewer. Their time and memory grow with workers times vertices: triangles with 7,000 of
-            each take minutes and gigabytes.
-        groups: The groups, as `Run.edges_between_groups` takes them; by default four quarters of the vertices.
-        by: The title of the column with the groups.
+            more accurate with fewer workers. Their time and memory grow with workers times vertices: with 7,000 workers
+            and 7,000 vertices, counting triangles takes minutes and gigabytes.
+        groups: The groups, as `Run.edges_between_groups` takes them. The default is four groups, each with a quarter of
+            the vertices.
+        by: The name of the column that holds the groups.
 
     >>> import silhouette_graph as sg
     >>> friends = sg.Partition.from_edges([(1, 2), (2, 3), (3, 1), (3, 4)])

@@ -14,34 +14,37 @@ use crate::{
 const HELP: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
 const CONNECTION_HEADING: &str = "Connection options (with --run)";
-const TRUST: &str = "Which nodes to believe [default: majority for --queries and triangles if there are three or more \
+const TRUST: &str = "Which nodes to trust [default: majority for --queries and triangles if there are three or more \
                      endpoints, else any-node]";
 
-/// Compute on a graph with local edge differential privacy.
+/// Analyse a graph while protecting its edges with local differential privacy.
 ///
-/// Each worker knows the neighbours of its vertices and publishes values with noise. What others learn about any one edge
-/// is bounded by epsilon: 0.1 protects well, 1 moderately, and 10 hardly.
+/// Each worker holds a partition of the graph, with the neighbours of its own vertices, and publishes only noisy
+/// values. Epsilon limits what others can learn about any one edge: 0.1 protects well, 1 protects moderately, and 10
+/// hardly protects at all. Each partition has a ledger, which adds up the epsilon of all runs and keeps the total
+/// within a privacy budget.
 #[derive(Debug, Parser)]
 #[command(
     name = "silhouette-graph",
     version,
     before_help = "\
 Examples:
-  Try it on this machine, with four workers, and see how far off the result is:
+  Simulate a k-core decomposition with four workers, and see its accuracy:
     silhouette-graph cores friends.txt --publish --epsilon 1 --local 4
 
-  Choose epsilon:
+  Compare the accuracy of several epsilons:
     silhouette-graph simulate cores friends.txt --epsilon 0.1,0.5,1 --runs 20 \\
       --plot accuracy.svg
 
-  Take part in a run over a cluster, knowing only your own edges:
+  Make a partition from your own edges, then join a run on a cluster:
     silhouette-graph part contacts.csv --vertices people.csv --worker north \\
       --to north.txt
     silhouette-graph cores north.txt --run friends-1 --worker north \\
       --workers north,south --epsilon 0.5 --packed --output cores.csv
 
-FILE is an edge list with numbers or names, as SNAP, Matrix Market, NetworkX,
-pandas, R or Gephi write it, or a worker's part from part or split.",
+The input is an edge list, or a partition made by the part or split command.
+Edge lists may come from SNAP, Matrix Market, NetworkX, pandas, R or Gephi,
+and their vertices may be numbers or names.",
     after_help = "\
 Exit codes: 0 done, 1 failed, 2 invalid usage, 130 interrupted.
 See docs/guides/graph-analysis.md for what is protected, and what is not, and

@@ -19,11 +19,16 @@ use crate::{
     summary::{Summary, bin_name},
 };
 
-/// Estimate core numbers (k-core decomposition): the greatest k such that a vertex is in a group where all have k neighbours.
+/// Estimate the core number of each vertex (k-core decomposition).
 ///
-/// By default the results stay with the owners of the vertices, since they are computed from the exact lists of neighbours:
-/// they go to the file of --output only, which nobody else can read. In one run, `cores` and `cores --publish` with the same
-/// epsilon and two releases are charged only once.
+/// A k-core is a group of vertices that each have at least k neighbours in the group. The core number of a vertex is
+/// the greatest k for which it is in a k-core.
+///
+/// By default, each worker gets results for its own vertices only. They are computed from the exact neighbours, so they
+/// are confidential, and are written only to the --output file, which no other user can read.
+///
+/// If one run includes both `cores` with two releases and `cores --publish`, with the same epsilon, the ledger is
+/// charged only once.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -37,7 +42,8 @@ pub(crate) struct Cores {
     /// Publish the core numbers of all vertices; they are less accurate, but anyone may see them
     #[arg(long)]
     publish: bool,
-    /// In how many steps to spend epsilon; all workers give it, or none [default: 2, or 1 if a worker has --queries]
+    /// Number of steps to divide epsilon among. Either all workers pass this flag or none does [default: 2, or 1 if a
+    /// worker has --queries]
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=100), conflicts_with = "publish")]
     releases: Option<u32>,
 }
@@ -67,7 +73,8 @@ impl Cores {
         let job = &self.job;
         ensure!(
             !job.is_worker() || job.output.is_some(),
-            "the core numbers stay with this worker: add --output FILE to see them, or --publish to publish others"
+            "the core numbers stay with this worker: add --output FILE to see them, or --publish to publish less \
+             accurate ones"
         );
         let releases = self.releases;
         let keep = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
@@ -92,7 +99,7 @@ impl Cores {
     }
 }
 
-/// Publish the degree of each vertex with noise: the number of edges, and how many vertices have which degree.
+/// Publish each vertex's degree with noise, and estimate the number of edges and the degree distribution.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -121,7 +128,7 @@ impl Degrees {
     }
 }
 
-/// Find vertices with many edges among them, and publish which they are.
+/// Approximate the densest subgraph, and publish its vertices.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -148,7 +155,7 @@ impl Densest {
     }
 }
 
-/// Rank vertices by Katz centrality: the number of walks from a vertex, of which long ones count less.
+/// Rank vertices by Katz centrality, which counts the walks from a vertex and gives longer walks less weight.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -158,15 +165,15 @@ Examples:
 pub(crate) struct Katz {
     #[command(flatten)]
     job: Job,
-    /// What each edge multiplies the weight of a walk by; in the same run, another costs nothing [default: half of the
-    /// greatest that the graph allows]
+    /// Damping factor (alpha): each edge multiplies the weight of a walk by X. Trying another factor in the same run
+    /// costs no further epsilon [default: half of the largest factor that the graph allows]
     #[arg(long, value_name = "X", value_parser = parse_damping)]
     damping: Option<f64>,
-    /// Write better centralities, for this worker's vertices only; they use the exact neighbours, so they are
+    /// Write more accurate centralities, for this worker's vertices only; they use the exact neighbours, so they are
     /// confidential
     #[arg(long, requires = "output")]
     refine: bool,
-    /// In how many steps to spend epsilon
+    /// Number of steps to divide epsilon among
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=50), default_value_t = KATZ_RELEASES)]
     releases: u32,
 }

@@ -69,7 +69,10 @@ impl Destination {
         let Ok(existing) = fs::metadata(&self.path) else { return Ok(()) };
         ensure!(existing.is_file(), "it is not a file");
         let start = read_start(&self.path)?;
-        ensure!(!Partition::is_part(&start), "it is a worker's part, which is never overwritten; choose another name");
+        ensure!(
+            !Partition::is_part(&start),
+            "it is a worker's partition, which is never overwritten; choose another name"
+        );
         ensure!(
             is_replaceable(&self.path, &start, &self.vertices)?,
             "it does not look like a result of this program, so it is not overwritten; remove the file, or choose another \

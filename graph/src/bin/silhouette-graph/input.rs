@@ -11,10 +11,11 @@ use crate::progress::{Spinner, counted, report, warn};
 /// The arguments that name a graph's file.
 #[derive(Debug, Args)]
 pub(crate) struct Input {
-    /// Edge list, or a worker's part
+    /// Edge list, or a worker's partition
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Columns with the ends of an edge: their titles, or their numbers from 1 [default: found by their titles]
+    /// The two columns that hold the ends of an edge, by name or by number, counting from 1 [default: detected from the
+    /// header row]
     #[arg(long, value_name = "A,B")]
     columns: Option<Columns>,
 }
@@ -28,7 +29,7 @@ impl Input {
         self.columns.as_ref()
     }
 
-    /// Reads a part, or an edge list together with how it was understood.
+    /// Reads a partition, or an edge list together with how it was understood.
     pub(crate) fn read(&self, declared: Option<&Vertices>) -> Result<(Partition, Option<Reading>)> {
         let _spinner = Spinner::new(format!("reading {}", self.file.display()));
         Ok(Partition::open_among(&self.file, self.columns(), declared)?)
@@ -37,7 +38,7 @@ impl Input {
     /// Reads a whole graph, and reports what it has found.
     pub(crate) fn read_whole(&self, declared: Option<&Vertices>) -> Result<Partition> {
         let (graph, reading) = self.read(declared)?;
-        ensure!(graph.is_whole(), "{} is a part of a graph; give the whole graph", self.file.display());
+        ensure!(graph.is_whole(), "{} is only one partition of a graph; give the whole graph", self.file.display());
         report_graph(&graph, reading.as_ref());
         Ok(graph)
     }
@@ -47,6 +48,6 @@ impl Input {
 pub(crate) fn report_graph(graph: &Partition, reading: Option<&Reading>) {
     let (vertices, edges) =
         (counted(graph.vertices().len(), "vertex", "vertices"), counted(graph.edges(), "edge", "edges"));
-    report(&format!("read {vertices} and {edges} from {}", reading.map_or("a part", |reading| &reading.source)));
+    report(&format!("read {vertices} and {edges} from {}", reading.map_or("a partition", |reading| &reading.source)));
     reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
 }

@@ -1,4 +1,4 @@
-//! A computation: as one worker of a run over a cluster, from a part on this machine, or as a simulation.
+//! A computation: as one worker of a run over a cluster, from a partition on this machine, or as a simulation.
 
 use std::{path::PathBuf, str::FromStr, sync::OnceLock, time::Duration};
 
@@ -34,33 +34,34 @@ pub(crate) async fn withdraw() {
 pub(crate) struct Job {
     #[command(flatten)]
     input: Input,
-    /// Bound on what others learn about any one edge, such as 0.5; a smaller one means more noise
+    /// Limit on what others can learn about any one edge, such as 0.5. A smaller epsilon means more privacy and more
+    /// noise
     #[arg(long, value_name = "E")]
     pub(crate) epsilon: Epsilon,
     /// Simulate a run with this many workers on this machine, and compare with the exact result [default: 1]
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1024), conflicts_with = "run")]
     local: Option<u32>,
-    /// Take part in the run of this name over a cluster; each run needs a new name
+    /// Join the run with this name on a cluster; each run needs a new name
     #[arg(long, value_name = "NAME", requires_all = ["worker", "workers"])]
     run: Option<String>,
     /// This worker's name in the run
     #[arg(long, value_name = "NAME", requires = "run")]
     worker: Option<String>,
-    /// The workers of the run: their number, or their names
+    /// The number of workers in the run, or a list of their names
     #[arg(long, value_name = "N|NAME,..", requires = "run")]
     workers: Option<Workers>,
-    /// Give up if workers are still missing after this time, such as 10m, and name them
+    /// Give up if workers are still missing after this time, such as 10m, and report which ones
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, requires = "run")]
     deadline: Option<Duration>,
-    /// Read at most N neighbours of each vertex by private queries, instead of downloading each round; for workers with
-    /// few vertices. Name three or more endpoints, so that no single node decides the answers
+    /// Read at most N neighbours of each vertex by private queries, instead of downloading each round. This suits
+    /// workers with few vertices. Name three or more endpoints, so that no single node decides the answers
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..), requires = "run")]
     pub(crate) queries: Option<u32>,
-    /// Publish many values under one key, which is many times faster. All workers must give it; graphs of more than
-    /// 1,048,576 vertices and --local are always packed
+    /// Publish many values under one key, which is many times faster. Either all workers pass this flag or none does.
+    /// Runs with --local or with more than 1,048,576 vertices are always packed
     #[arg(long)]
     packed: bool,
-    /// Write the full results to this file: TSV, or by its name .csv or .jsonl
+    /// Write the full results to this file. The format is TSV, unless the name ends in .csv or .jsonl
     #[arg(short, long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     /// Format of the summary on standard output
@@ -103,7 +104,7 @@ pub(crate) struct Task<'a> {
 
 /// The result of a computation.
 pub(crate) struct Outcome<F> {
-    /// This worker's part, or the whole graph.
+    /// This worker's partition, or the whole graph.
     pub(crate) graph: Partition,
     /// What each worker of this process found.
     pub(crate) found: Vec<F>,
@@ -143,20 +144,20 @@ impl Job {
         let destination = self.output.as_ref().map(destination).transpose()?;
         let file = self.input.file().display();
         if self.is_worker() {
-            // A part with the same stem finds a ledger that is there already.
+            // A partition with the same stem finds a ledger that is there already.
             let part = self.input.file().with_extension("part");
             let replace = if Partition::ledger_of(&part).exists() { " --replace" } else { "" };
             ensure!(
                 reading.is_none(),
-                "{file} is an edge list, and a run would publish its vertices, which shows your neighbours; give your part \
-                 instead. If you have none yet, declare the vertices of all workers, and make it: silhouette-graph part \
-                 {file} --vertices FILE --worker NAME --to {}{replace}",
+                "{file} is an edge list, and a run would publish its vertices, which shows your neighbours; give your \
+                 partition instead. If you have none yet, declare the vertices of all workers, and make it: \
+                 silhouette-graph part {file} --vertices FILE --worker NAME --to {}{replace}",
                 part.display()
             );
         } else {
             ensure!(
                 graph.is_whole(),
-                "{file} is a part of a graph: add --run, or give the file that it was split from"
+                "{file} is only one partition of a graph: add --run, or give the file that it was split from"
             );
         }
         Ok(Task { job: self, graph, reading, destination })
@@ -166,7 +167,7 @@ impl Job {
         let path = Partition::ledger_of(self.input.file());
         ensure!(
             path.exists(),
-            "{} does not exist, and nothing is published from a part without its ledger; move the ledger here",
+            "{} does not exist, and nothing is published from a partition without its ledger; move the ledger here",
             path.display()
         );
         Ok(Ledger::open(path)?)
@@ -222,7 +223,7 @@ impl Task<'_> {
         // Core numbers that their owner keeps are not published, unless other workers see the steps towards them.
         if job.is_worker() || has_budget && analysis != Algorithm::CoreNumbers.into() {
             if job.local.is_some() {
-                warn("this is not a simulation: publishing from a part charges its ledger, and takes one worker");
+                warn("this is not a simulation: publishing from a partition charges its ledger, and uses one worker");
             }
             let mut ledger = job.ledger()?;
             reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);

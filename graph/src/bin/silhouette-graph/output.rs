@@ -12,7 +12,7 @@ use crate::{
     results::{NOT_PRIVATE, key},
 };
 
-/// Blanks between the columns of a table.
+/// Spaces between the columns of a table.
 const GAP: u16 = 3;
 
 /// An output format.

@@ -18,14 +18,15 @@ use crate::{
 /// The arguments that `split` and `part` share.
 #[derive(Debug, Args)]
 struct Saving {
-    /// Bound on what others learn about any one edge from all runs together [default: 1, or with --replace that of the
-    /// ledger]
+    /// Privacy budget: the total epsilon that all runs together may spend [default: 1, or the ledger's budget with
+    /// --replace]
     #[arg(long, value_name = "E")]
     budget: Option<Epsilon>,
-    /// Replace what --to has, after edges or vertices have changed; ledgers keep their budget and what they have spent
+    /// Overwrite existing partitions at --to, after edges or vertices have changed. Each ledger keeps its budget and
+    /// its record of what was spent
     #[arg(long)]
     replace: bool,
-    /// Leave out the edges of contacts that are not in --vertices
+    /// Skip edges to vertices that are not listed in --vertices
     #[arg(long, requires = "vertices")]
     skip_undeclared: bool,
 }
@@ -40,10 +41,13 @@ impl Saving {
     }
 }
 
-/// Split a graph for several workers: a file with the neighbours of each worker's vertices, and a ledger for each.
+/// Split a whole graph into partitions, one for each worker, and create their ledgers.
 ///
-/// This prepares runs over a graph that is in one place. A party that knows only its own edges uses `part`. With
-/// --replace, a worker that takes over a vertex inherits what its earlier owner has spent, if that is more.
+/// A partition is a file with the neighbours of one worker's vertices. If you know only your own edges, use the `part`
+/// command instead.
+///
+/// With --replace, a vertex may move to another worker. If its previous owner has spent more of the privacy budget, the
+/// new owner inherits that spending.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -54,15 +58,15 @@ Examples:
 pub(crate) struct Split {
     #[command(flatten)]
     input: Input,
-    /// The public vertices, one in each line, optionally each with its worker. Without it, they are taken from the edges,
-    /// and show who has an edge at all
+    /// Public list of vertices, one per line, each optionally followed by its worker. Without this list, the vertices
+    /// are taken from the edges, which reveals who has at least one edge
     #[arg(long, value_name = "FILE")]
     vertices: Option<PathBuf>,
-    /// How many parts to make, unless --vertices names the workers
+    /// How many partitions to make, unless --vertices names the workers
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1024))]
     #[arg(required_unless_present = "vertices")]
     workers: Option<u32>,
-    /// Directory for the parts and their ledgers
+    /// Directory for the partitions and their ledgers
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
     #[command(flatten)]
@@ -85,7 +89,7 @@ impl Split {
             }
             (Some(named), _) => graph.named_parts(named)?,
             (None, Some(workers)) => graph.numbered_parts(workers as usize),
-            (None, None) => bail!("--vertices has no column titled worker; add one, or give --workers N"),
+            (None, None) => bail!("--vertices has no column named worker; add one, or give --workers N"),
         };
         let ledgers = if self.saving.replace {
             let open = |path: &Path| silhouette_graph::Ledger::open(path).map(Box::new);
@@ -101,17 +105,18 @@ impl Split {
             format!("each with a budget of {budget}")
         };
         let vertices = counted(graph.vertices().len(), "vertex", "vertices");
-        report(&format!("{vertices} in {}, {ledgers}", counted(parts.len(), "part", "parts")));
+        report(&format!("{vertices} in {}, {ledgers}", counted(parts.len(), "partition", "partitions")));
         if graph.origin() != Origin::Declared {
             warn(
-                "the vertices were taken from the edges, so a run shows who has an edge at all; declare them with --vertices",
+                "the vertices were taken from the edges, so a run reveals who has at least one edge; declare them \
+                 with --vertices",
             );
         }
         Ok(())
     }
 }
 
-/// Says what the ledger of a part has spent, so that a copy that never ran is noticed.
+/// Says what the ledger of a partition has spent, so that a copy that never ran is noticed.
 fn report_spending(part: &Path) -> Result<()> {
     let path = Partition::ledger_of(part);
     let (budget, entries) = silhouette_graph::Ledger::read(&path)?;
@@ -139,9 +144,10 @@ fn read_vertices(path: &Path) -> Result<VertexList> {
     Ok(list)
 }
 
-/// Make the part and the ledger of a party that knows only its own edges.
+/// Create a partition and its ledger, for a party that knows only its own edges.
 ///
-/// All parties use the same list of vertices. An edge between two parties must be in the edge lists of both.
+/// A partition is a file with the neighbours of the party's vertices. All parties must use the same list of vertices.
+/// An edge between two parties must be in the edge lists of both.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -154,16 +160,16 @@ Examples:
 pub(crate) struct Part {
     #[command(flatten)]
     input: Input,
-    /// The public vertices of all parties, one in each line, optionally each with its worker
+    /// Public list of all parties' vertices, one per line, each optionally followed by its worker
     #[arg(long, value_name = "FILE")]
     vertices: PathBuf,
-    /// Own the vertices that --vertices lists for this worker
+    /// Your worker's name; the partition gets the vertices that --vertices assigns to it
     #[arg(long, value_name = "NAME", required_unless_present = "own", conflicts_with = "own")]
     worker: Option<String>,
-    /// Own these vertices
+    /// Your own vertices, as an alternative to --worker
     #[arg(long, value_name = "VERTEX,..", value_delimiter = ',')]
     own: Vec<String>,
-    /// File for the part; its ledger goes into the same folder
+    /// File to write the partition to; its ledger is created in the same directory
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
     #[command(flatten)]
@@ -207,23 +213,23 @@ impl Part {
             return self.own.iter().map(find).collect::<Result<_, _>>().context("--own");
         };
         let (file, workers) = (self.vertices.display(), list.workers());
-        ensure!(!workers.is_empty(), "{file} has no column titled worker; add one, or name your vertices with --own");
+        ensure!(!workers.is_empty(), "{file} has no column named worker; add one, or name your vertices with --own");
 
         workers.get(worker).cloned().with_context(|| format!("{file} has no worker {worker}"))
     }
 }
 
-/// Show what the edges of a part have cost: when, and for what.
+/// Show how much of a partition's privacy budget was spent, when, and on what.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
   silhouette-graph ledger parts/3.txt
   silhouette-graph ledger mine.txt --create 1")]
 pub(crate) struct Ledger {
-    /// A worker's part of a graph
+    /// A worker's partition file
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Make a ledger with this budget, for a part that was written by hand and has never had one
+    /// Create a ledger with this privacy budget, for a partition that was written by hand and has never had one
     #[arg(long, value_name = "BUDGET")]
     create: Option<Epsilon>,
     /// Output format
@@ -235,7 +241,7 @@ impl Ledger {
     pub(crate) fn run(self) -> Result<()> {
         let path = Partition::ledger_of(&self.file);
         if let Some(budget) = self.create {
-            // If the part does not exist, its name was probably mistyped.
+            // If the partition does not exist, its name was probably mistyped.
             let graph = Partition::open(&self.file)?;
             if graph.origin() == Origin::OwnEdges {
                 warn("this is an edge list, which a run over a cluster refuses; see silhouette-graph part");

@@ -42,8 +42,8 @@ pub(crate) fn is_replaceable(path: &Path, start: &[u8], vertices: &Vertices) -> 
     Ok(start.is_empty() || first.contains(NOT_PRIVATE) || TABLES.iter().any(has_columns) || is_plot(&start))
 }
 
-/// A list of declared vertices may have the same title as the members of a subgraph. Those are sorted, and are only some
-/// of the vertices.
+/// A list of declared vertices may have the same column name as the members of a subgraph. Those are sorted, and are
+/// only some of the vertices.
 fn is_subgraph(mut list: csv::Reader<File>, vertices: &Vertices) -> bool {
     let members: Option<Vec<_>> = list.records().map(|record| vertices.find(record.ok()?.get(0)?)).collect();
     members.is_some_and(|members| members.is_sorted() && members.len() < vertices.numbers().len())

@@ -19,8 +19,9 @@ use crate::{
 
 /// Measure how accurate an algorithm is on a graph, with as much noise as in a run over a cluster.
 ///
-/// The figures come from the exact result, so keep them as confidential as the graph. No ledger is charged. Where the
-/// result itself is confidential, it is compared with what a party gets for free from its own degrees.
+/// The figures come from the exact result, so keep them as confidential as the graph. No ledger is charged. If the
+/// algorithm's result is confidential, the output also shows a baseline: how well a party does by using its own degrees
+/// as estimates, which costs no epsilon.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -33,26 +34,28 @@ pub(crate) struct Simulate {
     algorithm: Name,
     #[command(flatten)]
     input: Input,
-    /// Bound on what others learn about any one edge; several numbers are compared
+    /// Limit on what others can learn about any one edge; give several values to compare them
     #[arg(long, value_name = "E,..", value_delimiter = ',', required = true)]
     epsilon: Vec<Epsilon>,
     /// For cores: measure the core numbers that may be published, as published-cores does
     #[arg(long)]
     publish: bool,
-    /// How often to run the algorithm for each epsilon
+    /// How many times to run the algorithm for each epsilon
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
     runs: u32,
-    /// The number of workers; triangles, clustering, histogram and groups are more accurate with fewer. Their time
-    /// and memory grow with workers times vertices: triangles with 7,000 of each take minutes and gigabytes
+    /// The number of workers; triangles, clustering, histogram and groups are more accurate with fewer workers. Their
+    /// time and memory grow with workers times vertices: with 7,000 workers and 7,000 vertices, counting triangles
+    /// takes minutes and gigabytes
     #[arg(long, value_name = "N", default_value_t = WORKERS as u32, value_parser = value_parser!(u32).range(1..))]
     workers: u32,
-    /// For groups: a vertex and its group in each line [default: four quarters of the vertices]
+    /// For groups: a file with a vertex and its group on each line [default: four groups, each with a quarter of the
+    /// vertices]
     #[arg(long, value_name = "FILE")]
     groups: Option<PathBuf>,
-    /// Title of the column with the groups
-    #[arg(long, value_name = "TITLE", requires = "groups")]
+    /// Name of the column that holds the groups
+    #[arg(long, value_name = "COLUMN", requires = "groups")]
     by: Option<String>,
-    /// Draw the figures to this SVG file
+    /// Plot the accuracy in this SVG file
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
     /// Output format

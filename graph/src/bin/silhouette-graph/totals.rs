@@ -49,7 +49,8 @@ impl Triangles {
 ///
 /// This is not the average of the vertices' local coefficients, which Gephi reports.
 ///
-/// It also counts triangles. In one run, `triangles` and `clustering` with the same epsilon are charged only once.
+/// It also counts triangles. If one run includes both `triangles` and `clustering`, with the same epsilon, the ledger
+/// is charged only once.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -80,7 +81,7 @@ impl Clustering {
     }
 }
 
-/// Estimate how many vertices have which degree, from a total of each worker.
+/// Estimate the degree distribution from each worker's noisy totals.
 ///
 /// If workers have many vertices, this is far more accurate than the histogram of `degrees`.
 #[derive(Debug, Args)]
@@ -121,11 +122,12 @@ Examples:
 pub(crate) struct Groups {
     #[command(flatten)]
     job: Job,
-    /// A vertex and its group in each line; all workers need the same list, and it must not follow from the edges
+    /// File with a vertex and its group on each line. All workers need the same list, and the groups must not be
+    /// derived from the edges
     #[arg(long = "groups", value_name = "FILE")]
     list: PathBuf,
-    /// Title of the column with the groups [default: group, or the second of two]
-    #[arg(long, value_name = "TITLE")]
+    /// Name of the column that holds the groups [default: the column named group, or else the second of two columns]
+    #[arg(long, value_name = "COLUMN")]
     by: Option<String>,
 }
 

@@ -15,18 +15,18 @@ use crate::{
     vertices::number,
 };
 
-/// The columns with the two ends of an edge: their titles, as in `from,to`, or their numbers from 1, as in `2,3`.
+/// The columns with the two ends of an edge: their names, as in `from,to`, or their numbers from 1, as in `2,3`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Columns([String; 2]);
 
 /// A text does not name two columns.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("give two different columns, by title or by number from 1, such as from,to or 2,3")]
+#[error("give two different columns, by name or by number from 1, such as from,to or 2,3")]
 #[non_exhaustive]
 pub struct ColumnsError;
 
 impl Columns {
-    /// Two columns, each by its title or its number from 1.
+    /// Two columns, each by its name or its number from 1.
     pub fn new(one: &str, other: &str) -> Result<Self, ColumnsError> {
         let (one, other) = (one.trim(), other.trim());
         if one.is_empty() || other.is_empty() || one == other {
@@ -35,7 +35,8 @@ impl Columns {
         Ok(Self([one.to_owned(), other.to_owned()]))
     }
 
-    /// The indices of the two titles that name the ends of an edge, or else of the only two that do not describe it.
+    /// The indices of the two columns whose names mark them as the ends of an edge, or else of the only two columns
+    /// that are not attributes such as a weight.
     pub fn find(titles: &[impl AsRef<str>]) -> Option<[usize; 2]> {
         let titles: Vec<_> = titles.iter().map(|title| Cow::Borrowed(title.as_ref())).collect();
         titles::ends(&titles).or_else(|| titles::candidates(&titles).try_into().ok())
@@ -52,7 +53,7 @@ impl Columns {
         Some([one?, other?])
     }
 
-    /// The row with these titles, if they are titles.
+    /// The header row that has these columns, if they were given by name.
     pub(super) fn find_titles<'a>(&self, table: &Table<'a>, rows: &[Row<'a>]) -> Option<Row<'a>> {
         let mut candidates = rows.iter().take(FIRST_ROWS).cloned().chain(table.last_comment());
         candidates.find(|row| self.by_number().is_none() && self.by_title(&row.fields).is_some())
@@ -74,11 +75,11 @@ impl fmt::Display for Columns {
     }
 }
 
-/// The rows of a table below its titles.
+/// The rows of a table below its header row.
 #[derive(Debug)]
 pub(super) struct Body<'t, 'a> {
     pub(super) table: &'t Table<'a>,
-    /// A title for each column, or none at all. That of row numbers is empty.
+    /// A name for each column, or none at all. That of row numbers is empty.
     pub(super) titles: Vec<Cow<'a, str>>,
     /// The last line that is not a part of the body.
     pub(super) above: usize,
@@ -89,7 +90,7 @@ pub(super) struct Body<'t, 'a> {
 
 impl<'a> Body<'_, 'a> {
     pub(super) fn rows(&self) -> impl Iterator<Item = Row<'a>> {
-        // Tables that were joined repeat their titles. Numbers as titles could also be an edge.
+        // Tables that were joined repeat their header row. Numbers as column names could also be an edge.
         let titles = self.titles.iter().skip_while(|title| title.is_empty());
         let may_repeat = !titles.clone().all(|title| is_numeric(title));
         let is_titles = move |row: &Row<'_>| row.fields.iter().skip_while(|field| field.is_empty()).eq(titles.clone());
@@ -105,8 +106,8 @@ impl<'a> Body<'_, 'a> {
 
     /// The columns of the ends, and the doubts about them.
     pub(super) fn choose(&self) -> Result<([usize; 2], Vec<String>), EdgeListError> {
-        const DOUBT: &str = "the titles leave open which columns are the ends of an edge; if these are the wrong ones, \
-                             choose others with --columns";
+        const DOUBT: &str = "the header row's titles leave open which columns are the ends of an edge; if these are \
+                             the wrong ones, choose others with --columns";
         let mut candidates = titles::candidates(&self.titles);
         if candidates.len() > 2 && candidates[0] == 0 && self.sample.len() >= MIN_ROWS && self.has_row_numbers() {
             candidates.remove(0);
@@ -181,7 +182,7 @@ impl<'a> Body<'_, 'a> {
     /// The columns, for a message.
     fn all_columns(&self) -> String {
         match self.titles.len() {
-            0 => format!("{} columns without titles", self.sample[0].fields.len()),
+            0 => format!("{} columns without a header row", self.sample[0].fields.len()),
             all => format!("the columns {}", (0..all).map(|at| self.column_name(at)).collect::<Vec<_>>().join(", ")),
         }
     }
@@ -192,7 +193,7 @@ impl<'a> Body<'_, 'a> {
         found.ok_or_else(|| EdgeListError::NoSuchColumns { wanted: chosen.to_string(), found: self.all_columns() })
     }
 
-    /// Why a table without titles may not have an edge at the beginning of each row.
+    /// Why a table without a header row may not have an edge at the beginning of each row.
     fn doubt_without_titles(&self, graph: &EdgeList) -> Result<Option<String>, EdgeListError> {
         // The names may contain spaces, or the row may be a subject, a predicate and an object.
         let is_word = |field: &str| field.contains(char::is_alphabetic) && !is_numeric(field);
@@ -205,7 +206,7 @@ impl<'a> Body<'_, 'a> {
                 "line {line} has another number of fields than the first edge; if that is right, pass --columns 1,2"
             )));
         }
-        // Titles that are not known occur nowhere else.
+        // Column names that are not known occur nowhere else.
         let is_alone =
             |vertex| graph.edges().iter().filter(|&&(one, other)| vertex == one || vertex == other).count() == 1;
         let may_be_title = |name: &Cow<'_, str>| {
@@ -216,7 +217,10 @@ impl<'a> Body<'_, 'a> {
         let may_be_titles = graph.edges().len() > 2 && first.fields.iter().take(2).all(may_be_title)
             || first.fields.len() > 2 && !is_spaced && titles::numbers_columns(first);
         Ok(may_be_titles.then(|| {
-            format!("line {} was read as an edge; if it has titles, remove it or pass them to --columns", first.line)
+            format!(
+                "line {} was read as an edge; if it is a header row, remove it or pass its names to --columns",
+                first.line
+            )
         }))
     }
 

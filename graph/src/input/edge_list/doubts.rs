@@ -62,7 +62,7 @@ fn better_column(body: &Body<'_, '_>, rows: &[Row<'_>], [one, other]: [usize; 2]
     Some(format!("column {wrong} may have row numbers, times or relations instead of vertices; if so, pass {better}"))
 }
 
-/// Why two columns may not have vertices of one kind, by their values or their titles.
+/// Why two columns may not have vertices of one kind, by their values or their names.
 fn different_kinds(body: &Body<'_, '_>, rows: &[Row<'_>], ends: [usize; 2]) -> Option<String> {
     const ADVICE: &str = "check that both are vertices, and choose them with --columns";
     const MERGED: &str =

@@ -18,7 +18,7 @@ pub(super) const MISSING: [&str; 9] = ["NA", "N/A", "NaN", "nan", "NULL", "null"
 type Ends<'a> = Result<(usize, [Cow<'a, str>; 2]), EdgeListError>;
 
 /// Builds the graph of the edges that `read` returns; it may be called twice. `is_titled` says whether
-/// titles name the columns of the ends.
+/// column names identify the ends.
 pub(super) fn graph<'a, I: Iterator<Item = Ends<'a>>>(
     read: impl Fn() -> I,
     hints: Hints<'_>,
@@ -56,7 +56,7 @@ fn named_graph<'a>(
     // Less than a third of the ends.
     let has_few_words = words * 3 < edges.len() * 2;
     let has_only_numbers = names.iter().all(|name| is_numeric(name));
-    // The punctuation of a format is in many names. Below titles, a few such names have only been cut off.
+    // The punctuation of a format is in many names. Below a header row, a few such names have only been cut off.
     let may_be_cut_off = is_titled && names.iter().filter(|name| is_syntax(name)).count() <= names.len().div_ceil(4);
     for (name, line) in names.iter().map(AsRef::as_ref).zip(lines) {
         let cause = match name {

@@ -1,4 +1,4 @@
-//! Why a file is not an edge list. No message has text from the file, apart from column titles.
+//! Why a file is not an edge list. No message has text from the file, apart from column names.
 
 use std::io;
 
@@ -26,17 +26,17 @@ pub enum EdgeListError {
          recovered, so export the file again with the ids as text"
     )]
     Rounded(usize),
-    /// A line has more or fewer fields than there are titles.
+    /// A line has more or fewer fields than there are column names.
     #[error(
-        "line {line} has {fields} fields, but there are {titles} titles; put names that contain the separator in double \
-         quotes, or choose columns by number with --columns"
+        "line {line} has {fields} fields, but there are {titles} column names; put names that contain the separator in \
+         double quotes, or choose columns by number with --columns"
     )]
     Fields {
         /// The line.
         line: usize,
         /// The number of its fields.
         fields: usize,
-        /// The number of titles.
+        /// The number of column names.
         titles: usize,
     },
     /// A quoted field does not end.

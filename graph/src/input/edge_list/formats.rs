@@ -18,7 +18,10 @@ const CONVERT: &str = "convert it to an edge list, for example with NetworkX's w
 /// Reads Matrix Market and DIMACS, refuses other announced formats, and returns `None` for tables.
 pub(super) fn read(table: &Table<'_>, has_columns: bool) -> Option<Read> {
     if is_part(table.text) {
-        return Some(Err(EdgeListError::Foreign { format: "a worker's part", advice: "give the edge list instead" }));
+        return Some(Err(EdgeListError::Foreign {
+            format: "a worker's partition",
+            advice: "give the edge list instead",
+        }));
     }
     let first = lines(table.text).map(str::trim).find(|line| !line.is_empty())?.to_lowercase();
     if first.starts_with('%') && first.trim_start_matches(['%', ' ']).starts_with("matrixmarket") {

@@ -121,7 +121,7 @@ fn shape(body: &Body<'_, '_>, is_array: bool) -> Result<(Shape, Vec<String>), Ed
     as_rows(width == height && (is_sparse || !body.titles.is_empty()))
 }
 
-/// Separates the titles, or a line with sizes, from the rows.
+/// Separates the header row, or a line with sizes, from the rows.
 fn body<'t, 'a>(table: &'t Table<'a>, hints: Hints<'t>) -> Result<Body<'t, 'a>, EdgeListError> {
     let mut sample: Vec<_> = table.rows().take(SAMPLE_ROWS).collect();
     let chosen = hints.columns.and_then(|chosen| chosen.find_titles(table, &sample));
@@ -134,7 +134,7 @@ fn body<'t, 'a>(table: &'t Table<'a>, hints: Hints<'t>) -> Result<Body<'t, 'a>, 
     let first = sample.first().ok_or(EdgeListError::Empty)?;
     let is_quoted = lines(table.text).nth(first.line - 1).is_some_and(|line| line.starts_with('"'));
     let mut body = Body { table, titles, above, sample, hints };
-    // R gives its row names no title.
+    // R gives its row names no column name.
     let names: HashSet<_> = body.sample.iter().map(|row| &row.fields[0]).collect();
     let has_row_names = body.has_row_numbers() || is_quoted && names.len() == body.sample.len();
     let lacks_a_title = body.sample.iter().all(|row| row.fields.len() == body.titles.len() + 1);
@@ -261,7 +261,7 @@ fn neighbours<'a>(body: &Body<'_, 'a>) -> Option<Read> {
             let is_mutual = |(vertex, other)| lists.get(other).is_some_and(|list: &Vec<_>| list.contains(vertex));
             (length > 1 && ends.all(is_mutual)).then_some(())?;
         } else if !ends.all(|(_, other)| lists.contains_key(other)) {
-            // Weights, times and titles with spaces are not neighbours.
+            // Weights, times and column names with spaces are not neighbours.
             let is_numbered = |name: &Cow<'_, str>| number(name).is_some();
             let mut names = lists.keys().chain(lists.values().flatten());
             let are_alike = names.clone().all(is_numbered) || !names.any(|name| name.parse::<f64>().is_ok());

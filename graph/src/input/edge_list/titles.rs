@@ -1,11 +1,11 @@
-//! Finds the column titles of a table, and among them those of an edge's ends.
+//! Finds the column names of a table, and among them those of an edge's ends.
 
 use std::borrow::Cow;
 
 use crate::input::table::{FIRST_ROWS, Row, Table, is_digits, is_numeric};
 
-/// Words for the first end of an edge, and words for the second. Titles may add the same text to both: `SourceId` and
-/// `TargetId`.
+/// Words for the first end of an edge, and words for the second. Column names may add the same text to both: `SourceId`
+/// and `TargetId`.
 const ROLES: [(&[&str], &[&str]); 10] = [
     (&["source", "src", "from", "origin"], &["target", "tgt", "trg", "dst", "dest", "destination", "to"]),
     (&["sender"], &["recipient", "receiver"]),
@@ -28,7 +28,7 @@ const MARKS: [(&[&str], &[&str]); 7] = [
     (&["row"], &["col", "column"]),
     (&["start"], &["end"]),
 ];
-/// Titles of columns that describe an edge. The empty one is that of row numbers.
+/// Names of columns that describe an edge. The empty one is that of row numbers.
 #[rustfmt::skip]
 const ATTRIBUTES: [&str; 30] = [
     "", "unnamed0", "index", "idx", "edgeid", "rating", "sign", "length", "distance", "cost", "time", "timestamp", "ts",
@@ -37,16 +37,16 @@ const ATTRIBUTES: [&str; 30] = [
 ];
 /// The same, for columns in which 0 may mean that there is no edge.
 pub(super) const WEIGHTS: [&str; 5] = ["weight", "value", "count", "amount", "score"];
-/// Titles of columns with vertices.
+/// Names of columns with vertices.
 #[rustfmt::skip]
 const VERTEX_WORDS: [&str; 21] = [
     "vertex", "vertices", "node", "nodes", "id", "name", "names", "user", "username", "person", "people", "member",
     "email", "mail", "account", "customer", "employee", "student", "patient", "author", "full",
 ];
 
-/// Finds the row with the titles, given the first rows of a table. It may be a comment.
+/// Finds the header row, given the first rows of a table. It may be a comment.
 pub(super) fn find<'a>(table: &Table<'a>, rows: &[Row<'a>]) -> Option<Row<'a>> {
-    // An export may have notes above its titles.
+    // An export may have notes above its header row.
     let notes = rows.iter().take(FIRST_ROWS).take_while(|row| row.fields.len() == 1).count();
     let (first, below) = rows[notes..].split_first()?;
     if are_titles(first, below) {
@@ -58,9 +58,9 @@ pub(super) fn find<'a>(table: &Table<'a>, rows: &[Row<'a>]) -> Option<Row<'a>> {
         .then_some(comment)
 }
 
-/// Whether the first row of a table has titles.
+/// Whether the first row of a table is a header row.
 pub(crate) fn are_titles(first: &Row<'_>, below: &[Row<'_>]) -> bool {
-    // Tables that were joined repeat their titles.
+    // Tables that were joined repeat their header row.
     let below: Vec<_> = below.iter().filter(|row| row.fields != first.fields).collect();
     let cells = || below.iter().flat_map(|row| &row.fields);
     let differs = |test: fn(&str) -> bool| {
@@ -68,7 +68,7 @@ pub(crate) fn are_titles(first: &Row<'_>, below: &[Row<'_>]) -> bool {
             |column: usize| below.iter().all(|row| row.fields.get(column).is_some_and(|field| test(field)));
         !below.is_empty() && !first.fields.iter().any(|field| test(field)) && (0..first.fields.len()).any(is_uniform)
     };
-    // pandas gives row numbers no title, and numbers the columns of a frame that has none.
+    // pandas gives row numbers no column name, and numbers the columns of a frame that has none.
     let has_row_numbers = first.fields[0].is_empty() && below.iter().any(|row| !row.fields[0].is_empty());
     let is_unlike = |row: &&Row<'_>| {
         let has_names = !row.fields.iter().take(2).any(|field| is_numeric(field));
@@ -98,12 +98,12 @@ pub(super) fn numbers_columns(row: &Row<'_>) -> bool {
     row.fields.iter().enumerate().all(|(column, field)| *field == column.to_string())
 }
 
-/// The columns of an edge's ends, if their titles say so.
+/// The columns of an edge's ends, if their names say so.
 pub(super) fn ends(titles: &[Cow<'_, str>]) -> Option<[usize; 2]> {
     pair(titles, &ROLES).or_else(|| pair(titles, &MARKS))
 }
 
-/// Whether a column's title is a bare word for the first end, as `Source` is and `From Bank` is not. After two other
+/// Whether a column's name is a bare word for the first end, as `Source` is and `From Bank` is not. After two other
 /// columns, as in `employee,manager,from,to`, `from` may begin a period.
 pub(super) fn is_certain_source(titles: &[Cow<'_, str>], column: usize) -> bool {
     let title = simplified(&titles[column]);
@@ -116,13 +116,13 @@ pub(super) fn candidates(titles: &[Cow<'_, str>]) -> Vec<usize> {
     (0..titles.len()).filter(|&column| !is_attribute(&titles[column])).collect()
 }
 
-/// Whether a title is that of a column that describes an edge, such as its weight.
+/// Whether a name is that of a column that describes an edge, such as its weight.
 pub(super) fn is_attribute(title: &str) -> bool {
     let title = simplified(title);
     ATTRIBUTES.contains(&&*title) || WEIGHTS.contains(&&*title)
 }
 
-/// Whether two titles name two kinds of thing, as `user_id` and `item_id` do.
+/// Whether two column names refer to two kinds of thing, as `user_id` and `item_id` do.
 pub(super) fn name_two_kinds(titles: [&str; 2]) -> bool {
     let words = titles.map(|title| simplified(title).replace(char::is_numeric, ""));
     let is_role = |word: &str| ROLES.iter().any(|(firsts, seconds)| firsts.contains(&word) || seconds.contains(&word));
@@ -136,7 +136,8 @@ pub(crate) fn is_vertex_word(title: &str) -> bool {
     VERTEX_WORDS.contains(&word.unwrap_or(&title))
 }
 
-/// The first two titles that differ only in such a pair of words. The words alone come before longer titles.
+/// The first two column names that differ only in such a pair of words. The words alone come before longer column
+/// names.
 fn pair(titles: &[Cow<'_, str>], words: &[(&[&str], &[&str])]) -> Option<[usize; 2]> {
     let simple: Vec<_> = titles.iter().map(|title| simplified(title)).collect();
     words.iter().find_map(|(firsts, seconds)| {

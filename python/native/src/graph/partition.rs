@@ -1,4 +1,4 @@
-//! A worker's part of a graph, or a whole graph.
+//! A worker's partition of a graph, or a whole graph.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -16,7 +16,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Partition(pub(super) Arc<Graph>);
 
-/// How parts are saved.
+/// How partitions are saved.
 #[derive(Debug, Clone, Copy, FromPyObject)]
 struct Saving {
     budget: Option<ExactEpsilon>,
@@ -40,7 +40,7 @@ impl Saving {
 
 #[pymethods]
 impl Partition {
-    /// Reads a file. The future has the partition, and the doubts about an edge list or `None` for a part.
+    /// Reads a file. The future has the partition, and the doubts about an edge list or `None` for a partition file.
     #[staticmethod]
     fn open<'py>(
         py: Python<'py>,
@@ -68,7 +68,7 @@ impl Partition {
         })
     }
 
-    /// Saves the part of a worker, or of the vertices named in `own`. The future has warnings.
+    /// Saves the partition of a worker, or of the vertices named in `own`. The future has warnings.
     #[staticmethod]
     fn create<'py>(
         py: Python<'py>,

@@ -81,13 +81,13 @@ reasons! {
         TooManyQueries = "TOO_MANY_QUERIES", ResourceExhausted;
         /// The round's spec does not allow downloads.
         DownloadsForbidden = "DOWNLOADS_FORBIDDEN", FailedPrecondition;
-        /// The round is plain, so it has no hint and answers no queries. Clients download it, from Silhouette 0.4 on.
+        /// The round is plain, so it has no hint and answers no queries. Clients of version 0.4 or later download it.
         RoundPlain = "ROUND_PLAIN", FailedPrecondition;
         /// The round has a format that the client's release cannot read.
         ClientTooOld = "CLIENT_TOO_OLD", FailedPrecondition;
-        /// A hashed list and an ordinary one cannot be in the same series; delete the series, or choose another name.
+        /// A series cannot hold both hashed and unhashed lists. Delete the series, or choose another name.
         SeriesMixed = "SERIES_MIXED", FailedPrecondition;
-        /// The list in service is not the one that was to be replaced or rolled back: another publisher or rollback came first.
+        /// Another publisher or rollback has changed the list in service since this publication or rollback began.
         ListReplaced = "LIST_REPLACED", Aborted;
         /// The round is the list in service, and the caller asked not to delete that one.
         ListInService = "LIST_IN_SERVICE", FailedPrecondition;
@@ -137,11 +137,11 @@ reasons! {
         NotLeader = "NOT_LEADER", Unavailable;
         /// The leader is unknown or unreachable; an election may be in progress.
         NoLeader = "NO_LEADER", Unavailable;
-        /// The leader, its leadership or the connection to it was lost while the call was pending; repeat the same
-        /// call.
+        /// The leader changed or became unreachable during the call, which may or may not have taken effect. Repeat the
+        /// same call.
         OutcomeUnknown = "OUTCOME_UNKNOWN", Unavailable;
-        /// Too many proposals are pending, the round changes too fast to be sealed, the access rules changed
-        /// during the call, or the audit log is blocked; retry soon.
+        /// Retry soon. Causes include too many pending proposals, a round changing too fast to seal, newly changed
+        /// access rules, and a blocked audit log.
         Busy = "BUSY", Unavailable;
         /// The node has reached `limits.connections`, its maximum number of client connections.
         TooManyConnections = "TOO_MANY_CONNECTIONS", ResourceExhausted;
@@ -191,7 +191,7 @@ reasons! {
         WrongCluster = "WRONG_CLUSTER", FailedPrecondition;
         /// The call names another member.
         WrongMember = "WRONG_MEMBER", FailedPrecondition;
-        /// The Bootstrap or Join call names another data directory than the node's current one.
+        /// The Bootstrap or Join call names a data directory other than the node's current one.
         WrongInstance = "WRONG_INSTANCE", FailedPrecondition;
         /// The Bootstrap or Join call reached a node that already has another identity.
         AlreadyInitialised = "ALREADY_INITIALISED", FailedPrecondition;
@@ -223,13 +223,13 @@ reasons! {
         TimedOut = "TIMED_OUT", DeadlineExceeded;
         /// The client and the node do not trust each other, or the node does not speak TLS.
         NotSecured = "NOT_SECURED", Unauthenticated;
-        /// The answer is not from a Silhouette node, but for example from a proxy.
+        /// The answer came from something other than a Silhouette node, such as a proxy.
         Foreign = "FOREIGN", Unknown;
         /// An answer does not match its digest, or contradicts the protocol or an earlier answer.
         Inconsistent = "INCONSISTENT", DataLoss;
         /// The node runs a version that does not have this call.
         Unimplemented = "UNIMPLEMENTED", Unimplemented;
-        /// The cluster whose creation is to be resumed has no voter among the endpoints.
+        /// Creating the cluster cannot be resumed, because none of the endpoints is a voter.
         NoVoter = "NO_VOTER", FailedPrecondition;
         /// The round was deleted or has expired.
         RoundGone = "ROUND_GONE", NotFound;
@@ -243,7 +243,7 @@ reasons! {
         ListExpired = "LIST_EXPIRED", FailedPrecondition;
         /// The new list is empty or much shorter than the one in service, which usually means that a download has failed.
         ListTooShort = "LIST_TOO_SHORT", FailedPrecondition;
-        /// The publisher's signing key does not belong to the public key that it was told to expect.
+        /// The publisher's signing key does not match the expected public key.
         WrongSigner = "WRONG_SIGNER", FailedPrecondition;
         /// The publisher's clock is so far from the node's that readers would refuse its signature.
         WrongClock = "WRONG_CLOCK", FailedPrecondition;

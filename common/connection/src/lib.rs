@@ -180,7 +180,7 @@ impl Connection {
 
 impl Flags {
     fn builder(&self) -> Result<ClientBuilder, ConnectionError> {
-        // A list such as `a:1, b:2,` has blanks and an empty item.
+        // A list such as `a:1, b:2,` has spaces and an empty item.
         let endpoints = self.endpoints.iter().map(|endpoint| endpoint.trim()).filter(|endpoint| !endpoint.is_empty());
         let mut builder = Client::builder().endpoints(endpoints).discover_members(!self.no_discovery);
         if let Some(trust) = self.trust {

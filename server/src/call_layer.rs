@@ -1,6 +1,6 @@
 //! The layer around all gRPC services. It counts each call, and refuses it if the caller may not make it. A client's
 //! call also gets a request id and a span, and is refused if it exceeds a limit, and may get a line in the audit log.
-//! The request of a lookup is received here, before the call takes a place.
+//! The request of a lookup is received here, before it counts towards the limit of concurrent calls.
 //! Calls are cut off when their caller loses its rights, and endless streams when the node shuts down.
 //!
 //! What is known of the connection comes with each request, as [`CallerInfo`]. Services find the caller's rights there,
@@ -268,7 +268,7 @@ impl Call {
         }
     }
 
-    /// Receives the request of a lookup, and then takes its place.
+    /// Receives the request of a lookup, and then counts it as a concurrent call.
     async fn receive(&mut self, arrival: Arrival, request: &mut Request<RequestBody>) -> Result<(), ApiError> {
         let Arrival { clients, transfer, is_anonymous, time_limit } = arrival;
         let received = self.until_cut_off(pin!(timeout(time_limit, transfer.receive(request.body_mut())))).await?;

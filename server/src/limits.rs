@@ -12,7 +12,7 @@
 //! - Administrators' calls and health checks each have a limit of their own, so that an overloaded node can still be
 //!   inspected, and its clients can tell it from a silent one.
 //! - Lookups without credentials are counted separately, so that they cannot use up what others need. Downloads without
-//!   credentials have places and memory of their own again, so that they cannot use up what those lookups need.
+//!   credentials have their own limits on calls and memory, so that they cannot use up what those lookups need.
 //! - Calls that another member forwards have already been counted by that member.
 
 pub(crate) mod connections;
@@ -122,7 +122,8 @@ impl CallLimits {
         Ok(Permits { shared_place: Some(self.health_checks.take(address_of(request), 1)?), ..Permits::default() })
     }
 
-    /// Admits a lookup whose request has yet to arrive. After that, it needs [a place](Self::place_lookup).
+    /// Admits a lookup whose request has yet to arrive. After that, it must be [counted as a concurrent
+    /// call](Self::place_lookup).
     pub(crate) fn begin_lookup<B>(
         &self,
         request: &Request<B>,
@@ -142,7 +143,7 @@ impl CallLimits {
         Ok((permits, Transfer::begin(transfers, address_of(request))?))
     }
 
-    /// Adds a place among the concurrent calls to the permits of a lookup.
+    /// Counts a lookup towards the limit of concurrent calls, and adds that permit to its others.
     pub(crate) fn place_lookup<B>(
         &self,
         request: &Request<B>,
@@ -162,7 +163,7 @@ impl CallLimits {
         Ok(())
     }
 
-    /// Whether the sender of this request would now get a place for a download without credentials.
+    /// Whether the sender of this request could now start a download without credentials.
     pub(crate) fn has_room_for_anonymous_download<B>(&self, request: &Request<B>) -> bool {
         self.anonymous_downloads.has_room_for(address_of(request))
     }

@@ -12,6 +12,11 @@ const EXAMPLES: &str = "\
 Examples:
   Run a single-node cluster on a laptop:
     silhouette-server --dev --data-dir /tmp/silhouette
+  then, in another terminal, publish a signed list and check a name against it:
+    KEY=$(silhouettectl -q series keygen blocklist.key)
+    echo phishing.example | silhouettectl series publish blocklist --from - \\
+      --keys domain --sign-with blocklist.key
+    silhouettectl series check blocklist phishing.example --public-key $KEY
 
   Run three nodes on one machine, each in its own terminal (N is 1, 2 or 3):
     silhouette-server --data-dir /tmp/silhouette/N \\
@@ -37,7 +42,7 @@ docs/reference/configuration.md lists all keys.
 Exit codes: 0 stopped by a signal, 1 failed to start or stopped after an error,
 2 invalid flags or configuration.";
 
-/// Run one Silhouette node, which serves published key-value rounds by private information retrieval.
+/// Run one Silhouette node, which serves lists and rounds without learning which keys readers look up.
 ///
 /// A node with a new data directory does not belong to a cluster yet. It serves probes and waits until `silhouettectl
 /// cluster create` or `cluster add` assigns it to one.
@@ -90,7 +95,7 @@ pub struct Arguments {
     #[arg(long, global = true, value_name = "ORIGIN,..", value_delimiter = ',')]
     pub web_origins: Option<Vec<String>>,
 
-    /// Series that anyone who may look keys up in them may also download [default: none].
+    /// Let anyone who may query these series download them too [default: none].
     #[arg(long, global = true, value_name = "NAME,..", value_delimiter = ',')]
     pub public_downloads: Option<Vec<String>>,
 

@@ -124,7 +124,7 @@ fn check_mirror(Configuration { mirror, tls, .. }: &Configuration, checks: &mut 
     checks.require(
         mirror.rounds.iter().all(|pattern| !pattern.is_empty() && !pattern.contains(char::is_whitespace)),
         ["mirror.rounds"],
-        "must be patterns such as levels-*, without blanks and separated by commas",
+        "must be patterns such as levels-*, without spaces and separated by commas",
     );
     checks.require(
         mirror.token_file.is_none() || tls.directory.is_some(),

@@ -32,11 +32,6 @@ impl Key {
     pub(super) fn section(&self) -> &str {
         split(&self.path).0
     }
-
-    /// Its name within its section.
-    pub(super) fn name(&self) -> &str {
-        split(&self.path).1
-    }
 }
 
 #[derive(Debug)]

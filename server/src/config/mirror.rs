@@ -29,10 +29,10 @@ Examples:
       --series blocklist --tls-dir certs/mirror-lists.example \\
       --client-addr 0.0.0.0:7601";
 
-/// Serve lookups and downloads of chosen rounds, without a vote or a disk.
+/// Serve copies of chosen lists and rounds from memory, without joining the cluster.
 ///
-/// A mirror copies Ready rounds from the nodes into its memory, and follows deletions and revocations. It stops serving when
-/// no node has confirmed its rounds for a minute, or its public series for a day (`mirror.contact_timeout`).
+/// A mirror copies Ready rounds from the nodes into its memory, and follows deletions and revocations. If no node
+/// answers, it keeps serving public series for a day, and other rounds for a minute (`mirror.contact_timeout`).
 #[derive(Debug, Clone, Default, Args)]
 #[command(after_help = EXAMPLES, after_long_help = EXAMPLES)]
 pub struct MirrorArguments {
@@ -70,16 +70,18 @@ pub struct MirrorSection {
     pub public_series: Vec<String>,
     /// Patterns of the rounds to serve, such as `levels-*`.
     pub rounds: Vec<String>,
-    /// File with a token of the role `mirror`. Default: nodes go by the certificate in `tls.directory`.
+    /// File with a token of the role `mirror`. Default: the mirror authenticates with the certificate in
+    /// `tls.directory`.
     pub token_file: Option<PathBuf>,
-    /// Pause between two requests for the Ready rounds and the revocations.
+    /// How often the mirror polls the nodes for Ready rounds and revocations.
     #[serde(with = "WithUnit")]
     pub interval: Duration,
     /// Time limit for a node's answer, or for the next part of a download. Then the mirror tries another node.
     #[serde(with = "WithUnit")]
     pub call_timeout: Duration,
-    /// Time without an answer after which the mirror stops serving and drops its rounds. Until then it may serve deleted
-    /// rounds and revoked callers. Default: a minute, and a day for series that anyone may read.
+    /// How long the mirror keeps serving when no node answers. After that, it stops serving and drops its rounds. Until
+    /// then it may serve deleted rounds and revoked callers. Default: a minute, and a day for series that anyone may
+    /// read.
     #[serde(with = "optional_duration")]
     #[schemars(with = "Option<WithUnit>")]
     pub contact_timeout: Option<Duration>,

@@ -2,8 +2,6 @@
 
 use std::fmt::{self, Write as _};
 
-use serde_json::Value;
-
 use super::{
     Arguments,
     keys::{Key, Keys},
@@ -14,6 +12,8 @@ const INTRODUCTION: &str = "\
 # Configuration
 
 <!-- Generated from the types in server/src/config by `make docs`; do not edit. -->
+
+This page lists every setting of `silhouette-server`, for nodes and mirrors.
 
 A node reads its configuration once, when it starts; a change takes effect at the next start. Later sources override
 earlier ones:
@@ -60,24 +60,28 @@ fn write_page(page: &mut String) -> fmt::Result {
 }
 
 fn write_section(page: &mut String, keys: &Keys, path: &str, title: &str, description: &str) -> fmt::Result {
-    write!(page, "\n## {title}\n\n")?;
+    writeln!(page, "\n## {title}")?;
     if !description.is_empty() {
-        write!(page, "{description}\n\n")?;
+        writeln!(page, "\n{description}")?;
     }
-    page.push_str("| Key | Type | Default | Description | Variable, flag |\n|---|---|---|---|---|\n");
-    let flags = Arguments::default().flags();
     for key in keys.all().iter().filter(|key| key.section() == path) {
-        let flag = flags.iter().find(|flag| flag.path == key.path);
-        let flag = flag.map(|flag| format!(", `{}`", flag.name)).unwrap_or_default();
-        writeln!(
-            page,
-            "| `{}` | {} | {} | {} | `{}`{flag} |",
-            key.name(),
-            type_name(key),
-            default(key),
-            key.description.replace('|', "\\|"),
-            key.variable()
-        )?;
+        write_key(page, key)?;
+    }
+    Ok(())
+}
+
+/// Each key has a heading, so that links and the manual's search can lead to it.
+fn write_key(page: &mut String, key: &Key) -> fmt::Result {
+    writeln!(page, "\n### `{}`\n\n{}\n", key.path, key.description)?;
+    writeln!(page, "- Type: {}", type_name(key))?;
+    // The description of an optional key says what happens without it.
+    if !key.default.is_null() {
+        writeln!(page, "- Default: `{}`", yaml::write(&key.default))?;
+    }
+    writeln!(page, "- Variable: `{}`", key.variable())?;
+    let flags = Arguments::default().flags();
+    if let Some(flag) = flags.iter().find(|flag| flag.path == key.path) {
+        writeln!(page, "- Flag: `{}`", flag.name)?;
     }
     Ok(())
 }
@@ -85,14 +89,6 @@ fn write_section(page: &mut String, keys: &Keys, path: &str, title: &str, descri
 fn type_name(key: &Key) -> String {
     let optional = if key.optional { ", optional" } else { "" };
     format!("{}{optional}", key.kind.name())
-}
-
-/// Empty for an optional key: its description says what happens without it.
-fn default(key: &Key) -> String {
-    match &key.default {
-        Value::Null => String::new(),
-        value => format!("`{}`", yaml::write(value)),
-    }
 }
 
 #[cfg(test)]
@@ -112,7 +108,7 @@ mod tests {
             assert!(page.contains(&format!("`{}`", key.variable())), "{} is missing", key.path);
         }
         for flag in Arguments::default().flags() {
-            assert!(page.contains(&format!(", `{}` |", flag.name)), "{} is missing", flag.name);
+            assert!(page.contains(&format!("- Flag: `{}`", flag.name)), "{} is missing", flag.name);
         }
     }
 }

@@ -99,7 +99,7 @@ fn loopback<const PORT: u16>() -> SocketAddr {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct WebSection {
-    /// IP address and port to listen on. Default: none, so nobody can read at a URL.
+    /// IP address and port to listen on. Default: none, which turns gRPC-Web off.
     #[schemars(extend("format" = ADDRESS_FORMAT))]
     pub addr: Option<SocketAddr>,
     /// Origins of the pages that may make lookups, such as `https://app.example`; `*` allows every page. Programs need
@@ -125,10 +125,11 @@ impl Default for WebSection {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TlsSection {
-    /// Directory with `tls.crt`, `tls.key`, `ca.crt` and `access.yaml`, as `silhouettectl certificates create` makes
-    /// it. Then only callers with credentials may call the node, on any address. Default: no TLS and no access control.
+    /// Directory with `tls.crt`, `tls.key`, `ca.crt` and `access.yaml`, as written by
+    /// `silhouettectl certificates create`. If it is set, only callers with credentials may call the node, on any
+    /// address. Default: no TLS and no access control.
     pub directory: Option<PathBuf>,
-    /// Time between checks for changed files, which count without a restart.
+    /// Time between checks for changed files. Changes take effect without a restart.
     #[serde(with = "WithUnit")]
     pub reload_interval: Duration,
 }
@@ -165,10 +166,10 @@ pub struct LogSection {
     /// Log level, or a filter such as `info,silhouette_server::consensus=debug`. The environment variable `RUST_LOG`
     /// sets this key, too.
     pub level: String,
-    /// Whether to write a line for each change and each refusal, whatever the log level is.
+    /// Whether to write the audit log, which has a line for each change and each refusal, regardless of the log level.
     pub audit: bool,
-    /// Maximum audit lines per second for refusals of known callers, and as many for all others. Further refusals are
-    /// only counted.
+    /// Maximum audit lines per second for refusals of known callers. The same limit applies separately to all other
+    /// callers. Further refusals are only counted.
     pub audit_refusals_per_second: NonZeroU32,
 }
 
@@ -283,13 +284,14 @@ pub struct RetrievalSection {
     /// Maximum number of queries for the same round that are answered in one pass over its matrix, 1 to 64. Queries are
     /// batched only while all threads are busy, so no query waits for others to arrive.
     pub batch_queries: usize,
-    /// Maximum time that the waiting queries will take, going by the speed of recent passes. Further calls are refused with
-    /// `TOO_MANY_QUERIES` and a pause. One address may use half of it, and one connection a third. Keep it below the 5 s after
-    /// which clients repeat a call.
+    /// Maximum time needed to answer all queued queries, estimated from the server's recent speed. Further calls are
+    /// refused with `TOO_MANY_QUERIES`, and clients are told how long to wait. One IP address may fill half of the
+    /// queue, and one connection a third. Keep this below 5 s, because clients retry a call after that time.
     #[serde(with = "WithUnit")]
     pub waiting_time: Duration,
-    /// Maximum number of queries that wait for a thread. Callers without credentials may use half of this and of the other
-    /// `waiting_` limits, and one address among them a third. Their calls of several queries have such shares separately.
+    /// Maximum number of queries that wait for a thread. Callers without credentials may use half of this and of the
+    /// other `waiting_` limits, and any one of their IP addresses may use a third. Anonymous calls that contain several
+    /// queries have separate shares of the same sizes.
     pub waiting_queries: usize,
     /// Maximum number of queries from one connection that wait for a thread. It does not apply to callers without
     /// credentials.
@@ -297,11 +299,11 @@ pub struct RetrievalSection {
     /// Maximum total size of the queries that wait for a thread, or of their answers if those are longer, in bytes. At
     /// least 1 MiB, the size of the longest query.
     pub waiting_bytes: usize,
-    /// Size of each part of a hint or an encoding that is sent to a client, in bytes; at most 2 MiB. Downloads without
-    /// credentials get at most 64 KiB.
+    /// Size of each part of a hint or an encoding that is sent to a client, in bytes; at most 2 MiB. For downloads
+    /// without credentials, a part has at most 64 KiB.
     pub part_bytes: usize,
-    /// Names of series that whoever may look keys up in them may also download, even without credentials. This makes no series
-    /// public. `SILHOUETTE_PUBLIC_DOWNLOADS` also sets it.
+    /// Names of series that are open for download. Anyone who may query such a series may also download it, even
+    /// without credentials. This setting does not make a series public. `SILHOUETTE_PUBLIC_DOWNLOADS` also sets it.
     pub public_downloads: Vec<String>,
 }
 
@@ -354,15 +356,19 @@ impl Default for WatchingSection {
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsSection {
     /// Maximum number of connections to the client address. The node accepts a few more for health checks,
-    /// administrators and other members; on those, it refuses any other call with `TOO_MANY_CONNECTIONS`. Beyond this and
-    /// the other limits on connections, it accepts an eighth more from addresses that have few.
+    /// administrators and other members; on those, it refuses any other call with `TOO_MANY_CONNECTIONS`. Once this or
+    /// any other connection limit is reached, the node still accepts an eighth more from IP addresses that have few
+    /// connections, so that one caller cannot lock the others out.
     pub connections: NonZeroU32,
-    /// Maximum number of connections to the peer address. Further ones are closed at once, except as under `connections`.
+    /// Maximum number of connections to the peer address. Further connections are closed at once, apart from the extra
+    /// eighth that `connections` describes.
     pub peer_connections: NonZeroU32,
-    /// Maximum number of connections to the HTTP address. Further ones are closed at once, except as under `connections`.
+    /// Maximum number of connections to the HTTP address. Further connections are closed at once, apart from the extra
+    /// eighth that `connections` describes.
     pub http_connections: NonZeroU32,
-    /// Maximum number of connections to the address for browsers. Further ones are closed at once, except as under
-    /// `connections`. Beyond three quarters of it, connections end after each response.
+    /// Maximum number of connections to the address for browsers. Further connections are closed at once, apart from
+    /// the extra eighth that `connections` describes. When more than three quarters of the limit are in use, the server
+    /// closes each connection after its response.
     pub web_connections: NonZeroU32,
     /// Time limit for a new connection to begin HTTP/2, and for the headers of its first HTTP/1 request to arrive.
     #[serde(with = "WithUnit")]
@@ -370,8 +376,8 @@ pub struct LimitsSection {
     /// Time limit for the request of a lookup to arrive at the client address.
     #[serde(with = "WithUnit")]
     pub request_timeout: Duration,
-    /// Time for which a download without credentials may make no progress. Then its connection is closed, which frees its
-    /// place among `anonymous_downloads`.
+    /// Timeout for a download without credentials that makes no progress. The server then closes the connection, so
+    /// that the download no longer counts towards `anonymous_downloads`.
     #[serde(with = "WithUnit")]
     pub send_timeout: Duration,
     /// Maximum age of a client connection. Older ones are closed gracefully, so that clients rebalance after a node
@@ -385,10 +391,10 @@ pub struct LimitsSection {
     /// is cut off. Only long-lived streams are still open by then; clients resume them on another connection.
     #[serde(with = "WithUnit")]
     pub connection_grace: Duration,
-    /// Maximum calls per second from all clients together (`TOO_MANY_REQUESTS`).
+    /// Rate limit: the maximum number of calls per second from all clients together (`TOO_MANY_REQUESTS`).
     pub requests_per_second: NonZeroU32,
-    /// Maximum calls per second from one IP address (`TOO_MANY_REQUESTS_OF_ADDRESS`). An IPv6 /64 network counts as one
-    /// address.
+    /// Rate limit: the maximum number of calls per second from one IP address (`TOO_MANY_REQUESTS_OF_ADDRESS`). An IPv6
+    /// /64 network counts as one address.
     pub requests_per_second_per_address: NonZeroU32,
     /// Maximum concurrent calls on one connection, streams included (`TOO_MANY_CALLS_OF_CONNECTION`).
     pub calls_per_connection: NonZeroU32,
@@ -406,16 +412,18 @@ pub struct LimitsSection {
     /// Maximum concurrent administrators' calls (`TOO_MANY_ADMINISTRATION_CALLS`). No other limit applies to them, so that an
     /// overloaded node can still be inspected. Health checks are counted separately, up to the number of `connections`.
     pub administration_calls: NonZeroU32,
-    /// Maximum concurrent lookups of callers without credentials (`TOO_MANY_CALLS`). A lookup counts once its request has
-    /// arrived, and one address may use four fifths. So that these lookups cannot starve other clients, they have separate
-    /// allowances of the same size for `transfer_bytes` and the calls per second, and count towards no other limit on calls.
+    /// Maximum concurrent lookups by callers without credentials (`TOO_MANY_CALLS`). A lookup counts once its request
+    /// has arrived, and one IP address may use four fifths of the limit. Anonymous lookups cannot starve other clients:
+    /// `transfer_bytes` and the rate limits apply to them separately, and they count towards no other limit on calls.
     pub anonymous_calls: NonZeroU32,
-    /// Maximum concurrent downloads of `retrieval.public_downloads` by callers without credentials (`TOO_MANY_DOWNLOADS`). One
-    /// address may use four fifths. It is lowered to one per 32 MiB of memory and to a quarter of each limit on clients' and
-    /// browsers' connections, but not below 16.
+    /// Maximum concurrent downloads of `retrieval.public_downloads` by callers without credentials
+    /// (`TOO_MANY_DOWNLOADS`). One IP address may use four fifths of the limit. The server lowers the limit to at most
+    /// one download per 32 MiB of memory, and to at most a quarter of `connections` and of `web_connections`, but never
+    /// below 16.
     pub anonymous_downloads: NonZeroU32,
-    /// Maximum memory for the requests and answers of lookups, in bytes (`TOO_MANY_CALLS`); at least 8 MiB. One address may use
-    /// four fifths. On a mirror and at `web.addr`, downloads with credentials count as well.
+    /// Maximum memory for the requests and answers of lookups, in bytes (`TOO_MANY_CALLS`); at least 8 MiB. One IP
+    /// address may use four fifths of the limit. On a mirror and at `web.addr`, downloads with credentials count as
+    /// well.
     pub transfer_bytes: NonZeroU32,
     /// Maximum size of a request message, in bytes (`MESSAGE_TOO_LARGE`). At least 1,052,672, so that every chunk and
     /// every query fits.
@@ -480,10 +488,11 @@ pub struct ReadinessSection {
     /// entry for this long hands over leadership.
     #[serde(with = "WithUnit")]
     pub apply_lag: Duration,
-    /// Time for which a check that can recover by itself must fail before the node becomes unready.
+    /// How long a check must keep failing before the node becomes unready. This applies to checks that can recover by
+    /// themselves.
     #[serde(with = "WithUnit")]
     pub fail_hold: Duration,
-    /// Time for which all these checks must pass before the node becomes ready again.
+    /// How long all checks that can recover must pass before the node becomes ready again.
     #[serde(with = "WithUnit")]
     pub return_hold: Duration,
     /// Time that a node has to obtain a new round's encoding after the round has become Ready. Until then it stays

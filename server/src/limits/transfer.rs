@@ -1,6 +1,6 @@
 //! Receives the request of a lookup, and counts the memory that it and its answer take while they travel.
 //!
-//! A slow visitor thus costs only its bytes. Its call gets a place among the concurrent ones once the request is complete.
+//! A slow visitor thus costs only its bytes. Its call counts as a concurrent call once the request is complete.
 
 use std::{future::poll_fn, net::IpAddr, pin::Pin, sync::Arc};
 

@@ -280,7 +280,7 @@ impl Catalogue {
     ) -> Option<Result<MirroredRound, ApiError>> {
         let lists = self.lists_of(Some(series.as_str()));
         let lists = lists.filter(|entry| self.is_offered(entry, old_lists, now) && may_see(entry.id()));
-        // A client that cannot be given a stand-in must not go back to the spare list before it.
+        // A client that cannot be given a stand-in must not go back to the rollback list before it.
         let lists = lists.filter(|entry| !self.lists_after(entry).any(|later| later.is_stand_in));
         let newest = lists.max_by_key(|entry| (!entry.is_missing(), entry.recency()))?;
         Some(newest.serve(newest.listed.uid))

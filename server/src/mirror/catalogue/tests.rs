@@ -205,7 +205,7 @@ fn the_spare_list_is_not_served_while_an_unchanged_list_replaces_its_twin() {
     assert_eq!(served(&catalogue), Some(Ok("list/2".to_owned())));
     assert_eq!(served_at(&catalogue, OldLists::Refused, now), Some(Err(Reason::RoundNotHeld)));
     catalogue.budget_bytes = catalogue.held_bytes();
-    assert_eq!(ids(&catalogue.reserve(Lane::Small, uid(3), 1).expect("the spare list makes room")), ["list/1"]);
+    assert_eq!(ids(&catalogue.reserve(Lane::Small, uid(3), 1).expect("the rollback list makes room")), ["list/1"]);
     assert_eq!(hold_all(&mut catalogue, &listed(3)), ["list/2"]);
 }
 

@@ -133,7 +133,7 @@ impl State {
         earlier.map(|(_, round)| round).filter(|round| round.is_of_publisher())
     }
 
-    /// Deletes the lists before a new one, except for the spare.
+    /// Deletes the lists before a new one, except for the rollback list.
     pub(super) fn prune(&mut self, new: RoundUid, Pruning { spare }: Pruning, changes: &mut Changes) {
         let lists = self.rounds_before(new).map(|round| self.list_of(round).uid());
         for uid in lists.filter(|uid| *uid != new && Some(*uid) != spare).collect::<Vec<_>>() {

@@ -42,10 +42,18 @@ const AREAS: [(&str, &str, &str); 22] = [
     (
         "silhouette_mirror_",
         "Mirrors",
-        "Only of a mirror, which also has the metrics of limits, queries, TLS, calls and the process.",
+        "Only mirrors export these metrics. They also export those for limits, queries, TLS, calls and the process.",
     ),
-    ("silhouette_series_", "Series", "Only of a mirror, for each name in `mirror.series` and `mirror.public_series`."),
-    ("silhouette_tls_", "TLS", "Of a node with `--tls-dir`; see [access control](../operating/access-control.md)."),
+    (
+        "silhouette_series_",
+        "Series",
+        "Only mirrors export these metrics, for each name in `mirror.series` and `mirror.public_series`.",
+    ),
+    (
+        "silhouette_tls_",
+        "TLS",
+        "These metrics describe a node with `--tls-dir`. See [access control](../operating/access-control.md).",
+    ),
     ("silhouette_memory_", "Memory", "Memory reserved for rounds, as opposed to the memory that the process uses."),
     ("silhouette_disk_", "Disk", ""),
     ("silhouette_storage_", "Disk", ""),
@@ -69,7 +77,10 @@ const ADVICE: &[(&str, &str)] = &[
     ),
     ("silhouette_mirror_ready", "Alert: 0 for 5 minutes. `/readyz` says why."),
     ("silhouette_mirror_silence_seconds", "Alert: above 30. At `mirror.contact_timeout`, the mirror stops serving."),
-    ("silhouette_mirror_rounds_missing", "Alert: above 0 for 10 minutes. A list in parts counts once."),
+    (
+        "silhouette_mirror_rounds_missing",
+        "Alert: above 0 for 10 minutes. A list with several parts counts as one round.",
+    ),
     ("silhouette_mirror_patterns_refused", "Alert: above 0 for 10 minutes. The log names them."),
     ("silhouette_series_list_number", "Alert: 0 for 15 minutes."),
     ("silhouette_series_list_age_seconds", "Alert: above three times the interval at which you publish."),

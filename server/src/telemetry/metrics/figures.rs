@@ -184,7 +184,7 @@ fn encode_tls(tls: Option<&AccessStatus>, out: &mut MetricsEncoder<'_>) -> Resul
     )?;
     out.gauge(
         "silhouette_tls_chain_remaining_ratio",
-        "Share of its lifetime that the first certificate to expire has left; 0 without TLS",
+        "Remaining fraction of the lifetime of the certificate that expires first; 0 without TLS",
         tls.map_or(0.0, |tls| tls.shortest_life.remaining_share(SystemTime::now())),
     )?;
     out.gauge(

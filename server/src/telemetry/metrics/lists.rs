@@ -85,7 +85,7 @@ impl SeriesFigures {
         out.gauge("silhouette_rounds_lists_lost", "Series whose newest list is damaged on all members", self.lost)?;
         out.gauge(
             "silhouette_rounds_signature_remaining_ratio",
-            "Smallest share of its validity that the signature of a series' newest list has left; 1 if none is signed",
+            "Fraction of a signature's validity that remains, lowest among the series' newest lists; 1 if none is signed",
             self.signature_share.unwrap_or(1.0),
         )
     }

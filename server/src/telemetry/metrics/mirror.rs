@@ -15,7 +15,7 @@ pub(crate) struct MirrorFigures {
     /// Each series that it is configured to serve, and its list if it has one.
     pub(crate) lists: BTreeMap<String, Option<ListFigures>>,
     pub(crate) refused_patterns: u64,
-    /// Number of rounds that it serves. A list in parts counts once.
+    /// Number of rounds that it serves. A list with several parts counts as one round.
     pub(crate) held: u64,
     /// Number of rounds that it has yet to copy, apart from superseded lists.
     pub(crate) missing: u64,
@@ -72,17 +72,17 @@ impl MirrorFigures {
         )?;
         out.gauges(
             "silhouette_series_list_age_seconds",
-            "Time since that list became Ready",
+            "Time since the served list became Ready",
             by_series(|list| Some(list?.age.as_secs())),
         )?;
         out.gauges(
             "silhouette_series_list_changed_timestamp_seconds",
-            "When the entries of that list last changed, in seconds since 1970; only for hashed lists",
+            "When the entries of the served list last changed, in seconds since 1970; only for hashed lists",
             by_series(|list| Some(change_time_of(list?.manifest.as_ref()?)?.as_secs())),
         )?;
         out.gauges(
             "silhouette_series_signature_expiry_timestamp_seconds",
-            "When the signature of that list expires, in seconds since 1970; only for signed lists",
+            "When the signature of the served list expires, in seconds since 1970; only for signed lists",
             by_series(|list| Some(list?.signature_expiry?.as_secs())),
         )?;
         let lists = self.lists.iter().filter_map(|(series, list)| Some((series.as_str(), list.as_ref()?)));

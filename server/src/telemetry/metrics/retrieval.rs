@@ -45,7 +45,7 @@ impl RetrievalMetrics {
         let queries = metrics.queries.clone();
         registry.register_with_unit(
             "silhouette_pir_query",
-            "Time from the arrival of a private query to its answer, including the wait",
+            "Latency of private queries, from arrival to answer, including the wait",
             Unit::Seconds,
             queries,
         );

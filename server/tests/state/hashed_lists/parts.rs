@@ -12,7 +12,7 @@ use super::{
 };
 use crate::machine::{Machine, limits, member_record, spec, uid};
 
-/// A cluster with a spare list of rounds 1 and 2, and a list in service of rounds 3 to 5. Round 6 is in no list.
+/// A cluster with a rollback list of rounds 1 and 2, and a list in service of rounds 3 to 5. Round 6 is in no list.
 fn with_two_lists() -> Machine {
     let mut machine = with_rounds(6);
     machine.apply(attachment(2, b"2", None, &[1])).unwrap();
@@ -88,7 +88,7 @@ fn deleting_any_round_of_a_list_ends_all_of_them_and_no_other() {
         for ended in (3..=5).map(|n| machine.round(uid(n)).unwrap().record.clone()) {
             assert_eq!((ended.parts, ended.part_of, ended.signature_expires_ms), (Vec::new(), None, None));
         }
-        attach(&mut machine, 6, b"6", Some(2)).expect("the spare list is in service again");
+        attach(&mut machine, 6, b"6", Some(2)).expect("the rollback list is in service again");
     }
 }
 
@@ -182,7 +182,7 @@ fn a_billion_short_fingerprints_can_be_replaced_within_a_budget_of_17_gibibytes(
         let part = RoundSpec { max_pairs, values, small_hint: true, expected_lookups: 1, ..hashed() };
         // The old list in service, and the new one.
         assert_eq!(machine.check_further_parts(&list(1), &part, 7), Ok(()), "{buckets} buckets");
-        assert!(machine.check_further_parts(&list(1), &part, 11).is_err(), "a spare list does not fit as well");
+        assert!(machine.check_further_parts(&list(1), &part, 11).is_err(), "a rollback list does not fit as well");
     }
 }
 

@@ -8,7 +8,7 @@ labels: {}
 # -- Annotations of the SilhouetteCluster, such as `silhouette.dev/replace-member`.
 annotations: {}
 
-# -- `labels` and `annotations` for all objects of the release and the cluster, including volume claims and pods, such as
+# -- `labels` and `annotations` for all release and cluster objects, including volume claims and pods, such as
 # `{labels: {team: graphs}}`. A change restarts no pod.
 inheritedMetadata: {}
 
@@ -18,20 +18,20 @@ replicas: 3
 # -- Whether to stop all pods and keep the data.
 hibernated: false
 
-# -- **Required**: `mode: Managed` for encryption and access control, with certificates of the operator. With `Disabled`, anyone who
-# can reach the pods can read pairs and administer the cluster. `clients.secretName` adds your company's certificate.
+# -- **Required**. Set `mode: Managed` for encryption and access control. With `Disabled`, anyone who can reach the pods
+# can read pairs and administer the cluster.
 tls: {}
 
-# -- What pods may do, by their service accounts, such as `[{serviceAccount: {name: worker}, role: Worker, worker: "w{completion}"}]`.
-# It needs TLS.
+# -- Roles for the service accounts of pods, such as
+# `[{serviceAccount: {name: worker}, role: Worker, worker: "w{completion}"}]`. It needs TLS.
 access: []
 
 # -- Lists to download and publish on a schedule, such as
 # `[{name: blocklist, url: "https://feeds.example/hosts.txt", schedule: "@hourly", keys: Domain, public: true}]`.
 lists: []
 
-# -- Mirrors, which serve lookups without a vote or a disk, such as `{publicSeries: [blocklist], origins: ["*"], replicas: 2}`.
-# They also serve all `lists`.
+# -- Mirrors, which serve copies of lists from memory, such as
+# `{publicSeries: [blocklist], origins: ["*"], replicas: 2}`. They also serve all `lists`.
 # @default -- none, unless one of `lists` is public
 mirrors: {}
 
@@ -47,27 +47,27 @@ mirrorAutoscaler:
   cpuPercent: 70
 
 mirrorIngress:
-  # -- Host name of an Ingress that leads browsers to the mirrors. It needs TLS, a public list and `mirrors.origins`.
+  # -- Host name of an Ingress that routes browsers to the mirrors. It needs TLS, a public list and `mirrors.origins`.
   # @default -- no Ingress
   hostname: ""
-  # -- Its `IngressClass`.
+  # -- `IngressClass` of the Ingress.
   # @default -- the Kubernetes cluster's default
   className: ""
   # -- Secret with the certificate that browsers see.
   # @default -- no `tls` section
   secretName: ""
-  # -- Its annotations. Use them to limit each visitor's rate, and to accept requests of 2 MiB.
+  # -- Annotations of the Ingress. Use them to limit each visitor's rate, and to accept requests of 2 MiB.
   annotations: {}
 
 mirrorHttpRoute:
-  # -- Gateways that lead browsers to the mirrors, such as `[{name: public, namespace: gateways}]`. It needs the same as
-  # `mirrorIngress`.
+  # -- Gateways that route browsers to the mirrors, such as `[{name: public, namespace: gateways}]`. It has the same
+  # requirements as `mirrorIngress`.
   parentRefs: []
   # -- Host names of the route.
   hostnames: []
 
 mirrorTlsRoute:
-  # -- Gateways that pass the TLS of programs through to the mirrors. It needs TLS and Gateway API 1.5.
+  # -- Gateways that route gRPC to the mirrors by TLS passthrough. It needs TLS and Gateway API 1.5.
   parentRefs: []
   # -- Host name of the mirrors at these gateways. It is added to `mirrors.names`, unless `mirrors.secretName` is set.
   hostname: ""
@@ -88,7 +88,7 @@ image:
 storage:
   # -- Size of each node's volume, at least 1Gi. It can be increased if the `StorageClass` allows expansion.
   size: 20Gi
-  # -- Name of the volumes' `StorageClass`. Another name moves the members to new volumes one at a time.
+  # -- Name of the volumes' `StorageClass`. Changing it moves the members to new volumes one at a time.
   # @default -- the Kubernetes cluster's default
   storageClassName: ""
   # -- Whether to keep the volume claims and the CA when the SilhouetteCluster is deleted: `Retain` or `Delete`.
@@ -152,8 +152,8 @@ loadBalancer:
   externalTrafficPolicy: ""
 
 tlsRoute:
-  # -- Gateways that pass TLS through to the nodes, such as `[{name: public, namespace: gateways}]`. With
-  # `network.advertisedAddress`, each pod gets a route too. It needs TLS and Gateway API 1.5.
+  # -- Gateways for TLS passthrough to nodes, such as `[{name: public}]`. With `network.advertisedAddress`, each pod
+  # gets a route too. Needs TLS and Gateway API 1.5.
   parentRefs: []
   # -- Host name of the cluster at these gateways.
   hostname: ""

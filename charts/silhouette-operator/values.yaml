@@ -36,8 +36,8 @@ watch:
   scope: All
   # -- The namespaces for `Listed`. They must exist before the release is installed.
   namespaces: []
-  # -- Label selector for SilhouetteClusters, such as `channel=canary`. Releases side by side need selectors or scopes that do
-  # not overlap.
+  # -- Label selector for SilhouetteClusters, such as `channel=canary`. Several releases need selectors or scopes that
+  # do not overlap.
   # @default -- all
   selector: ""
 
@@ -46,8 +46,8 @@ certManager:
   enabled: false
 
 tokenKeys:
-  # -- HTTPS address of the keys that verify tokens of service accounts: a JSON Web Key Set, or a discovery document. See
-  # docs/operating/access-control.md.
+  # -- HTTPS address of the keys that verify tokens of service accounts: a JSON Web Key Set, or a discovery document.
+  # See docs/operating/kubernetes-access-control.md.
   # @default -- the API server, and the tokens' issuer if the API server lacks the key
   url: ""
   # -- ConfigMap in the release's namespace whose `ca.crt` has the CAs of that server.
@@ -69,8 +69,8 @@ extraEnv: []
 rbac:
   # -- Whether to create roles and bindings. If not, grant the permissions in docs/reference/operator.md yourself.
   create: true
-  # -- Whether to create ClusterRoles. A tenant sets this and `crds.install` to false, with `watch.scope: Own`. The operator
-  # then cannot name lost machines, or restart a cluster whose pods are all stuck.
+  # -- Whether to create ClusterRoles. Without them, the operator cannot name lost machines, or restart a cluster whose
+  # pods are all stuck.
   clusterRoles: true
 
 serviceAccount:
@@ -101,7 +101,7 @@ metrics:
     # -- Scrape interval.
     interval: 30s
   prometheusRule:
-    # -- Whether to create a PrometheusRule with the alerts of docs/operating/monitoring.md. It needs the PodMonitor and the
+    # -- Whether to create a PrometheusRule with the alerts of docs/operating/alerts.md. It needs the PodMonitor and the
     # ServiceMonitor.
     enabled: false
     # -- Labels by which the Prometheus operator selects the PrometheusRule.

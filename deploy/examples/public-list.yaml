@@ -5,8 +5,9 @@
 #   kubectl create secret generic blocklist-key --from-file signing.key
 #   kubectl apply --server-side -f public-list.yaml
 #   kubectl wait --for=condition=ListsFresh slc/demo --timeout=10m
+#   silhouettectl series check blocklist phishing.example --endpoints https://lists.example/ --public-key PUBLIC_KEY
 #
-# `kubectl describe slc demo` shows the list, and why a download has failed. docs/operating/mirrors.md continues from here.
+# `kubectl describe slc demo` shows the list, and why a download has failed. docs/guides/kubernetes-list.md explains each step.
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
 metadata:
@@ -44,13 +45,13 @@ spec:
       # As much as the node, so that a list that fits there fits here.
       memory: 1Gi
 ---
-# The way in for all readers, at https://lists.example/. Add ingressClassName if Kubernetes has no default class.
+# Readers reach the mirrors through this Ingress, at https://lists.example/. Add ingressClassName if Kubernetes has no default class.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: demo-mirror
   # Each visitor may send 100 requests at once, and then 10 per second, of up to 2 MiB. If your controller does not read the
-  # annotations of ingress-nginx, set the same in its own way: see "Behind a proxy" in docs/operating/mirrors.md.
+  # annotations of ingress-nginx, set the same in its own way: see docs/operating/reverse-proxy.md.
   annotations:
     nginx.ingress.kubernetes.io/limit-rps: "10"
     nginx.ingress.kubernetes.io/limit-burst-multiplier: "10"

@@ -110,8 +110,8 @@ create_keys() {
         [ -e "$key.key" ] || [ -e "$key.pub" ] || silhouettectl -q series keygen "$key.key" >/dev/null
         save "$key.pub" silhouettectl series public-key "$key.key"
     done
-    [ -e "$folder/signing.key" ] || fail "$folder/signing.key is missing; put it back, or change to the spare key"
-    ! cmp --silent "$folder"/{signing,spare}.pub || fail "the spare key of $1 now signs; delete $folder/spare.* to get a new spare"
+    [ -e "$folder/signing.key" ] || fail "$folder/signing.key is missing; put it back, or switch to the backup key, spare.key"
+    ! cmp --silent "$folder"/{signing,spare}.pub || fail "the backup key of $1 is now its signing key; delete $folder/spare.* to get a new backup key"
     save "$folder/token" silhouettectl -q token create --dir $etc/certs --role publisher --series "$1" --for $credential_life
 }
 

@@ -209,11 +209,11 @@ pub struct SilhouetteClusterSpec {
     pub rounds: RoundsSection,
     /// Encryption between clients, nodes and the operator.
     pub tls: TlsSection,
-    /// What pods may do, by their service accounts. It needs a `tls.mode` other than `Disabled`.
+    /// Access rules, which grant roles to the service accounts of pods. They need a `tls.mode` other than `Disabled`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "atomic"))]
     pub access: Vec<AccessRule>,
-    /// Mirrors: pods without a vote or a disk, which answer lookups in chosen rounds and series.
+    /// Mirrors: pods that serve copies of chosen series and rounds from memory. They do not vote, and need no volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirrors: Option<MirrorsSection>,
     /// Lists that Jobs download and publish on a schedule. Mirrors serve them all. Removing an entry keeps its data.
@@ -232,7 +232,7 @@ pub struct SilhouetteClusterSpec {
     /// Where the nodes' pods may run.
     #[serde(default)]
     pub scheduling: SchedulingSection,
-    /// Users of the nodes' processes.
+    /// The user and groups that the nodes run as.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub security: Option<SecuritySection>,
     /// Labels and annotations for all objects of the cluster, including volume claims and running pods. A change

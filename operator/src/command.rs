@@ -28,6 +28,13 @@ Examples:
     silhouette-operator crd | kubectl apply --server-side -f -
     silhouette-operator run
 
+  Serve a signed list, and check a name against it. First create the key and
+  edit the file, as docs/guides/kubernetes-list.md describes:
+    kubectl apply --server-side -f deploy/examples/public-list.yaml
+    kubectl wait --for=condition=ListsFresh slc/demo --timeout=10m
+    silhouettectl series check blocklist phishing.example \\
+      --endpoints https://lists.example/ --public-key PUBLIC_KEY
+
   Preview the steps that a changed resource would cause:
     silhouette-operator plan -f demo.yaml
 

@@ -265,7 +265,7 @@ reasons! {
     VolumeGrown, Normal;
     /// The StatefulSet was deleted without its pods, to recreate it with another template for volume claims.
     StatefulSetRemade, Normal;
-    /// A cluster was founded.
+    /// A new cluster was bootstrapped.
     ClusterFounded, Normal;
     /// A member number was allocated for a node.
     MemberAllocated, Normal;
@@ -283,7 +283,7 @@ reasons! {
     PodDeleted, Normal;
     /// The nodes' certificate was issued or renewed.
     CertificateRenewed, Normal;
-    /// Nodes and clients are to trust another certificate authority, too.
+    /// A certificate authority was added to those that nodes and clients trust.
     IssuerTrusted, Normal;
     /// Nodes no longer accept plaintext.
     PlaintextClosed, Normal;
@@ -311,9 +311,9 @@ reasons! {
     ListFailed, Warning;
     /// A list was published with a new warning.
     ListWarning, Warning;
-    /// The list in service has another signer than the previous one.
+    /// The list in service has a different signer from the previous one.
     ListSignerChanged, Warning;
-    /// A list that was published before is too old or has failed, or the objects of a list are refused.
+    /// A published list is too old, its update has failed, or Kubernetes refuses a list's objects.
     ListsStale, Warning;
     /// A list is missing, has expired, or is not signed by its `publicKey`.
     ListsUnreadable, Warning;

@@ -69,7 +69,7 @@ groups:
           severity: warning
         annotations:
           summary: Node {{ $labels.namespace }}/{{ $labels.pod }} is not Ready
-          description: One more failure may stop the cluster. The condition Degraded says why the node is away.
+          description: One more failure may stop the cluster. The condition Degraded says why the node is unavailable.
           runbook_url: MANUAL/operating/troubleshooting.md#a-node-is-not-ready
       - alert: SilhouetteMemberFenced
         expr: silhouette_member_fenced == 1
@@ -143,7 +143,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The leader of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} changes again and again
+          summary: The leader of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} keeps changing
           runbook_url: MANUAL/operating/troubleshooting.md#elections-are-frequent-or-a-node-is-slow
       - alert: SilhouetteMemberBehind
         expr: silhouette_raft_apply_pending > 1000
@@ -238,7 +238,7 @@ groups:
           severity: warning
         annotations:
           summary: No node has answered mirror {{ $labels.namespace }}/{{ $labels.pod }} for {{ $value | humanizeDuration }}
-          description: By default it now serves only public lists, marked as possibly old, and those for a day.
+          description: By default it now serves only public lists, marks them as possibly old, and stops after a day.
           runbook_url: MANUAL/operating/troubleshooting.md#a-mirror-is-out-of-contact
       - alert: SilhouetteMirrorsOverloaded
         expr: >-
@@ -305,7 +305,7 @@ groups:
           severity: critical
         annotations:
           summary: No node of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} has an intact copy of a list
-          description: Readers get the list before it, or errors. silhouettectl cluster status names it.
+          description: Readers get the previous list, or errors. silhouettectl cluster status names the damaged list.
           runbook_url: MANUAL/operating/troubleshooting.md#a-round-is-lost
       - alert: SilhouetteListUnreadable
         expr: max by (namespace, silhouette_cluster, series) (silhouette_operator_list_readable) == 0
@@ -322,7 +322,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The list {{ $labels.series }} of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is stale, or lacks a change of its entry
+          summary: The list {{ $labels.series }} of {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is stale, or its changed settings are not published yet
           description: status.lists of the SilhouetteCluster says why its job fails.
           runbook_url: MANUAL/operating/troubleshooting.md#a-list-is-stale
       # The operator's figure gets the labels of the mirrors, so that a list raises one alert.
@@ -388,7 +388,7 @@ groups:
           severity: critical
         annotations:
           summary: A mirror of {{ $labels.namespace }}/{{ $labels.mirror_of }} serves a list of {{ $labels.series }} whose signature has expired
-          description: Readers who have the public key have got errors since {{ $value | humanizeTimestamp }}.
+          description: Readers who have the public key have been getting errors since {{ $value | humanizeTimestamp }}.
           runbook_url: MANUAL/operating/troubleshooting.md#a-signature-is-about-to-expire
       # Since when a signer has had more lists than were accepted, while another has had fewer.
       - record: silhouette:lists:signer_changed_timestamp_seconds
@@ -417,7 +417,7 @@ groups:
           severity: critical
         annotations:
           summary: A list of {{ $labels.namespace }}/{{ or $labels.silhouette_cluster $labels.mirror_of }} has a new signer
-          description: Readers who have only the earlier public key have got errors since {{ $value | humanizeTimestamp }}.
+          description: Readers who have only the earlier public key have been getting errors since {{ $value | humanizeTimestamp }}.
           runbook_url: MANUAL/operating/troubleshooting.md#the-signer-has-changed
   - name: silhouette-operator
     rules:

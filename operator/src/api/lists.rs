@@ -48,24 +48,25 @@ pub struct ListEntry {
         "must be the name of a series, such as blocklist, and not a pattern"
     ))]
     pub name: String,
-    /// The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it. Default: the
-    /// entry `url` of `secretName`, which suits a URL with a key, and needs an image of version 0.6.
+    /// The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it. If the URL
+    /// contains an API key, omit this field and put the URL into the entry `url` of the Secret `secretName`. That needs
+    /// an image of version 0.6 or later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub url: Option<String>,
-    /// Files that are joined into one list, in place of `url`, `column` and `secretName`. If one fails, nothing is
-    /// published. More than one needs an image of version 0.6.
+    /// Files to combine into one list. Use this field instead of `url`, `column` and `secretName`. If one source fails,
+    /// nothing is published. Several sources need an image of version 0.6 or later.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 16), extend("x-kubernetes-list-type" = "atomic"))]
     pub sources: Vec<ListSource>,
-    /// Files with keys to remove from the list, in lines like those of `allow`. If one fails, nothing is published. They need
-    /// an image of version 0.6.
+    /// Files of exceptions, with lines like those of `allow`. If one of the files cannot be read, nothing is published.
+    /// This field needs an image of version 0.6 or later.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), extend("x-kubernetes-list-type" = "atomic"))]
     pub allowlists: Vec<Allowlist>,
-    /// Keys to remove from the list, each like a line of an allowlist: a bare name frees only itself, and `@@||name^` also
-    /// everything below it. A change starts a Job at once. Anyone who can read this resource or the Job's pod sees them. They
-    /// need an image of version 0.6.
+    /// Exceptions that remove false positives from the list, each written like a line of an allowlist. A bare name
+    /// exempts only itself, and `@@||name^` also exempts its subdomains. A change starts a Job at once. Anyone who can
+    /// read this resource or the Job's pod sees the exceptions. This field needs an image of version 0.6 or later.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     // They reach the Job in an annotation, and those of a pod may have 256 KiB in all.
     #[schemars(length(max = 250), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
@@ -81,21 +82,24 @@ pub struct ListEntry {
     /// `true` lets mirrors serve the list to anyone. Otherwise they serve it to the callers that `access` allows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public: Option<bool>,
-    /// `true` also lets anyone download a public list from the mirrors, at the cost of that traffic. A change replaces the
+    /// `true` also lets anyone download a public list from the mirrors. You pay for that traffic. A change replaces the
     /// mirrors one at a time. Mirrors of version 0.5 ignore it. Default: the public can only query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_downloads: Option<bool>,
-    /// The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. `Url` and `Ip` need
-    /// an image of version 0.6. Default: the list is not hashed, and keys are compared byte for byte.
+    /// The kind of the keys: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. Setting it makes the list hashed. `Url`
+    /// and `Ip` need an image of version 0.6 or later. Default: the list is not hashed, and keys are compared byte for
+    /// byte.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     // The schema of an optional enum would lose this description.
     #[schemars(with = "KeyKind")]
     pub keys: Option<KeyKind>,
-    /// The columns of a table that have the keys and the values, as `KEY` or `KEY,VALUE`: titles, or numbers from 1.
+    /// For a table, the columns that hold the keys and the values, as `KEY` or `KEY,VALUE`. Use column names from the
+    /// header row, or numbers starting at 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub column: Option<String>,
-    /// A file with fewer keys is refused. Default: one that is empty, or less than half of the list in service.
+    /// Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, or less
+    /// than half as long as the list in service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_099_511_627_776_u64))]
     pub min_keys: Option<u64>,
@@ -108,8 +112,9 @@ pub struct ListEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub signing_key_secret_name: Option<String>,
-    /// The public key that readers have. Jobs refuse any other signing key, so change this field to change the key. It needs
-    /// an image of version 0.6. Default: Jobs accept any key, and a change causes a warning.
+    /// The public key that readers have. Jobs refuse a signing key that does not match it, so update this field when
+    /// you rotate the key. This field needs an image of version 0.6 or later. Default: Jobs accept any key, and a
+    /// change causes a warning.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub public_key: Option<String>,
@@ -129,7 +134,8 @@ pub struct ListEntry {
     /// `scheduling` and `podTemplate` do not apply to Jobs.
     #[serde(default, skip_serializing_if = "PodTemplate::is_empty")]
     pub pod_template: PodTemplate,
-    /// `true` stops a running Job and starts no other. Set it before a rollback, which the next Job would undo.
+    /// `true` stops a running Job and starts no other. Set it before a rollback, or the next Job will undo the
+    /// rollback.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspend: Option<bool>,
 }
@@ -165,12 +171,14 @@ impl ListEntry {
     validation = ("has(self.url) || has(self.secretName)", "set url, or name a Secret with the entry url in secretName")
 )]
 pub struct ListSource {
-    /// The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it. Default: the entry `url` of
-    /// `secretName`, which suits a URL with a key, and needs an image of version 0.6.
+    /// The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it. If the URL contains an
+    /// API key, omit this field and put the URL into the entry `url` of the Secret `secretName`. That needs an image of
+    /// version 0.6 or later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub url: Option<String>,
-    /// The columns of a table that have the keys and the values, as `KEY` or `KEY,VALUE`: titles, or numbers from 1.
+    /// For a table, the columns that hold the keys and the values, as `KEY` or `KEY,VALUE`. Use column names from the
+    /// header row, or numbers starting at 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub column: Option<String>,
@@ -189,7 +197,8 @@ pub struct Allowlist {
     /// The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it.
     #[schemars(length(min = 1, max = 2048))]
     pub url: String,
-    /// The column of a table that has the entries: a title, or a number from 1.
+    /// For a table, the column that holds the entries. Use a column name from the header row, or a number starting at
+    /// 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub column: Option<String>,
@@ -255,17 +264,17 @@ pub struct ListStatus {
     /// The round that readers get.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub round: Option<String>,
-    /// An upper bound on the number of its entries. Short lists show 1,024.
+    /// An upper bound on the number of entries in the list. Short lists show 1,024.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entries: Option<i64>,
-    /// The public key that has signed it. While the list is missing, the key of the last one.
+    /// The public key of the list's signer. While the list is missing, this is the key of the last list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<String>,
-    /// When it was signed.
+    /// When the list was signed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "timestamp")]
     pub signed_time: Option<Time>,
-    /// When its signature expires.
+    /// When the list's signature expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "timestamp")]
     pub expiry_time: Option<Time>,
@@ -273,7 +282,7 @@ pub struct ListStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "timestamp")]
     pub last_change_time: Option<Time>,
-    /// Since when the nodes have had no list, although they had one before.
+    /// When the list went missing from the nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "timestamp")]
     pub missing_since: Option<Time>,
@@ -285,7 +294,8 @@ pub struct ListStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "timestamp")]
     pub last_published_time: Option<Time>,
-    /// Identifies the version of the entry that was last published. The list is outdated while the entry differs from it.
+    /// Identifies the version of the entry in `spec.lists` that was last published. The list is outdated while the
+    /// entry differs from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<String>,
     /// Why the last attempt failed; absent if it succeeded.

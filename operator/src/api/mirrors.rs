@@ -9,8 +9,8 @@ use super::{PodTemplate, ResourcesSection, SilhouetteClusterSpec};
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct MirrorsSection {
-    /// Number of mirrors. Default: the operator leaves it to an autoscaler or to `kubectl scale deployment/NAME-mirror`,
-    /// and there is one at first.
+    /// Number of mirrors. Default: the operator starts one mirror, and leaves scaling to an autoscaler or to
+    /// `kubectl scale deployment/NAME-mirror`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1000))]
     pub replicas: Option<u32>,
@@ -48,8 +48,8 @@ pub struct MirrorsSection {
         "must be origins such as https://app.example: in lower case, without a path, a final slash or a default port"
     ))]
     pub origins: Vec<String>,
-    /// Additional host names and IP addresses in the certificate that the operator issues to mirrors; `[]` for none. Default:
-    /// `tls.names`, under which a compromised mirror could pose as the nodes.
+    /// Additional host names and IP addresses in the certificate that the operator issues to mirrors; `[]` for none.
+    /// Default: `tls.names`. With that default, a compromised mirror could pose as a node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 253)), extend("x-kubernetes-list-type" = "atomic"))]
     #[x_kube(validation = (

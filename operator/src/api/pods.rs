@@ -278,14 +278,14 @@ pub(super) fn map_of_labels(_: &mut schemars::SchemaGenerator) -> schemars::Sche
 #[serde(rename_all = "camelCase")]
 pub struct StorageSection {
     /// Size of each node's volume, at least 1Gi. It can be increased if the volumes' `StorageClass` allows expansion;
-    /// nodes keep running. Volumes never shrink, but a size that they have not reached can be taken back.
+    /// nodes keep running. Volumes never shrink, but you can undo an increase as long as no volume has grown.
     #[x_kube(validation = (
         "!isQuantity(self) || quantity(self).compareTo(quantity('1Gi')) >= 0",
         "storage.size must be at least 1Gi"
     ))]
     pub size: ByteQuantity,
-    /// Name of the volumes' `StorageClass`. Default: the default class of the Kubernetes cluster. Another name moves
-    /// the members to new volumes one at a time, which needs at least 3 replicas.
+    /// Name of the volumes' `StorageClass`. Default: the default class of the Kubernetes cluster. Changing it moves the
+    /// members to new volumes one at a time, which needs at least 3 replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
@@ -304,12 +304,12 @@ pub enum OnClusterDelete {
     Delete,
 }
 
-/// Users of the nodes' processes.
+/// The user and groups that the nodes run as.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct SecuritySection {
-    /// Who chooses the user and the groups of the pods: `Fixed` for 65532, as without this section, or `Platform` where
-    /// the platform assigns them to each namespace.
+    /// Who chooses the user and the groups of the pods. `Fixed` uses the ID 65532, which also applies if you omit this
+    /// section. Use `Platform` if the platform assigns IDs to each namespace.
     pub user: PodUser,
 }
 

@@ -37,7 +37,8 @@ const BEGINNING: &str = "\
 
 <!-- Generated from the types in operator/src/api by `make docs`; do not edit. -->
 
-`silhouette.dev/v1alpha1`, short name `slc`: a cluster of Silhouette nodes that the operator creates and maintains.
+This page lists every field of a SilhouetteCluster, the resource that describes a cluster for the operator to create and
+maintain. Its API version is `silhouette.dev/v1alpha1`, and its short name is `slc`.
 `kubectl explain slc.spec` shows the same reference. [operator.md](operator.md) describes how the operator acts on it.
 
 ```yaml
@@ -61,52 +62,48 @@ fn page() -> String {
     let mut page = format!("{BEGINNING}{EXAMPLE}{AFTER_EXAMPLE}");
     write_rules(&mut page, &rules(schema));
     for part in ["spec", "status"] {
-        write_section(&mut page, part, &properties(schema)[part]);
+        write_field(&mut page, part, &properties(schema)[part], part == "spec");
     }
     write_columns(&mut page, version.additional_printer_columns.as_deref().unwrap_or_default());
     write_annotations(&mut page);
     page
 }
 
-/// A heading, a table of fields, the rules, and then the objects below.
-fn write_section(page: &mut String, path: &str, schema: &JSONSchemaProps) {
-    let depth = "#".repeat(if path.contains('.') { 3 } else { 2 });
-    write!(page, "\n{depth} `{path}`\n\n").ok();
-    if let Some(description) = &schema.description {
-        write!(page, "{}\n\n", one_line(description)).ok();
+/// Describes a field, and then the fields below it. Each has a heading, so that links and the manual's search can lead to it.
+fn write_field(page: &mut String, path: &str, field: &JSONSchemaProps, is_required: bool) {
+    let item: Option<&JSONSchemaProps> = match &field.items {
+        Some(JSONSchemaPropsOrArray::Schema(item)) if item.properties.is_some() => Some(item.as_ref()),
+        _ => None,
+    };
+    let path = if item.is_some() { format!("{path}[]") } else { path.to_owned() };
+    let depth = "#".repeat(2 + path.matches('.').count().min(2));
+    writeln!(page, "\n{depth} `{path}`\n").ok();
+    if let Some(description) = &field.description {
+        writeln!(page, "{}\n", one_line(description)).ok();
     }
-    page.push_str("| Field | Type | Default | Description |\n|---|---|---|---|\n");
-    let required = schema.required.as_deref().unwrap_or_default();
-    for (name, field) in properties(schema) {
-        let default = match &field.default {
-            _ if required.contains(name) => "required".to_owned(),
-            Some(default) if is_scalar(field) => format!("`{}`", default.0.to_string().trim_matches('"')),
-            Some(default) if field.type_.as_deref() == Some("array") => format!("`{}`", default.0),
-            _ => String::new(),
-        };
-        let meaning = one_line(field.description.as_deref().unwrap_or_default()).replace('|', "\\|");
-        writeln!(page, "| `{name}` | {} | {default} | {meaning} |", type_description(field)).ok();
+    writeln!(page, "- Type: {}", type_description(field)).ok();
+    if is_required {
+        page.push_str("- Required\n");
+    } else if let Some(default) = field.default.as_ref().filter(|default| !default.0.is_object()) {
+        writeln!(page, "- Default: `{}`", default.0.to_string().trim_matches('"')).ok();
     }
-    let of_fields = properties(schema).iter().filter(|(_, field)| field.properties.is_none());
-    let of_fields = of_fields.flat_map(|(name, field)| {
-        rules(field).into_iter().map(move |rule| if rule.starts_with("must") { format!("{name} {rule}") } else { rule })
-    });
-    let all: Vec<String> = rules(schema).into_iter().chain(of_fields).collect();
-    write_rules(page, &all);
-    for (name, field) in properties(schema) {
-        match &field.items {
-            Some(JSONSchemaPropsOrArray::Schema(items)) if items.properties.is_some() => {
-                write_section(page, &format!("{path}.{name}[]"), items);
-            }
-            _ if field.properties.is_some() => write_section(page, &format!("{path}.{name}"), field),
-            _ => {}
-        }
+    if let Some(description) = item.and_then(|item| item.description.as_deref()) {
+        writeln!(page, "- Each item: {}", one_line(description)).ok();
+    }
+    write_rules(page, &[rules(field), item.map(rules).unwrap_or_default()].concat());
+    write_fields(page, &format!("{path}."), item.unwrap_or(field));
+}
+
+fn write_fields(page: &mut String, prefix: &str, object: &JSONSchemaProps) {
+    let required = object.required.as_deref().unwrap_or_default();
+    for (name, field) in properties(object) {
+        write_field(page, &format!("{prefix}{name}"), field, required.contains(name));
     }
 }
 
 fn write_rules(page: &mut String, rules: &[String]) {
     if !rules.is_empty() {
-        page.push_str("\nRules:\n");
+        page.push_str("\nRules:\n\n");
     }
     for rule in rules {
         writeln!(page, "- {rule}").ok();
@@ -136,7 +133,7 @@ fn write_annotations(page: &mut String) {
     writeln!(
         page,
         "| `{START_AGAIN_WITHOUT}` | The cluster's ID from `status.clusterId` | Confirms that the cluster's data is \
-         lost; the operator may found a new cluster |"
+         lost; the operator may create a new cluster |"
     )
     .ok();
     writeln!(
@@ -160,14 +157,16 @@ fn type_description(field: &JSONSchemaProps) -> String {
         Some("boolean") => "`true`, `false`".to_owned(),
         Some("array") => {
             let of = match &field.items {
-                Some(JSONSchemaPropsOrArray::Schema(items)) if items.properties.is_none() => type_description(items),
+                Some(JSONSchemaPropsOrArray::Schema(items)) if items.properties.is_none() => {
+                    format!("({})", type_description(items))
+                }
                 _ => "objects".to_owned(),
             };
             format!("list of {of}{}", at_most(field.max_items, "items"))
         }
         Some("object") => match &field.additional_properties {
             Some(JSONSchemaPropsOrBool::Schema(values)) => {
-                format!("map to {}{}", type_description(values), at_most(field.max_properties, "entries"))
+                format!("map to ({}){}", type_description(values), at_most(field.max_properties, "entries"))
             }
             _ if field.x_kubernetes_preserve_unknown_fields == Some(true) => "object (any fields)".to_owned(),
             _ => "object".to_owned(),
@@ -186,10 +185,6 @@ fn range(field: &JSONSchemaProps) -> String {
 
 fn at_most(most: Option<i64>, of: &str) -> String {
     most.map(|most| format!(", at most {most} {of}")).unwrap_or_default()
-}
-
-fn is_scalar(field: &JSONSchemaProps) -> bool {
-    matches!(field.type_.as_deref(), Some("integer" | "string"))
 }
 
 /// The error messages of a schema's rules.

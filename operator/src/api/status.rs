@@ -179,7 +179,7 @@ pub struct StepStatus {
     pub action: String,
     /// The object that the step changes, such as `demo-1`.
     pub target: String,
-    /// Why.
+    /// Why the step is needed.
     pub reason: String,
     /// Why the step has to wait, if it does.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -63,8 +63,8 @@ pub struct TlsSection {
     // The schema of an optional enum would lose this description.
     #[schemars(with = "Plaintext")]
     pub plaintext: Option<Plaintext>,
-    /// Additional host names and IP addresses by which clients reach the nodes. With `Provided`, they are
-    /// the ones that a renewed certificate has to keep; by default it has to keep all.
+    /// Additional host names and IP addresses by which clients reach the nodes. With `Provided`, a renewed certificate
+    /// must still have these names. By default, it must keep all names of the previous certificate.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 253)), extend("x-kubernetes-list-type" = "atomic"))]
     #[x_kube(validation = (
@@ -72,13 +72,14 @@ pub struct TlsSection {
         "tls.names must be host names and IP addresses, without ports"
     ))]
     pub names: Vec<String>,
-    /// How long clients outside the Kubernetes cluster have to copy a new CA from the ConfigMap `NAME-trust`,
-    /// before the nodes' certificate comes from it. Default: 604800 (a week).
+    /// How long clients outside the Kubernetes cluster have to copy a new CA from the ConfigMap `NAME-trust`, before
+    /// the nodes switch to a certificate from that CA. Default: 604800 (a week).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 2_592_000))]
     pub client_grace_seconds: Option<u32>,
-    /// Certificates and tokens that nodes refuse: the SHA-256 fingerprint of a certificate or of its issuer, the id of a
-    /// token, or `NAME@TIME` for all that a holder got until then, such as `graphs/worker@2026-01-31T12:00:00Z`.
+    /// Certificates and tokens that nodes refuse. Each item is the SHA-256 fingerprint of a certificate or of its
+    /// issuer, the id of a token, or `NAME@TIME` for all credentials issued to a holder until that time, such as
+    /// `graphs/worker@2026-01-31T12:00:00Z`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256), extend("x-kubernetes-list-type" = "atomic"))]
     pub revoked: Vec<RevokedEntry>,
@@ -135,17 +136,17 @@ pub struct IssuerRef {
     /// Name of the issuer.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Its kind, such as `ClusterIssuer`. Default: `Issuer`, in the namespace of the SilhouetteCluster.
+    /// Kind of the issuer, such as `ClusterIssuer`. Default: `Issuer`, in the namespace of the SilhouetteCluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub kind: Option<String>,
-    /// The API group of that kind. Default: `cert-manager.io`.
+    /// API group of the issuer. Default: `cert-manager.io`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub group: Option<String>,
 }
 
-/// What the pods of a service account may do. An account with several rules has the rights of all.
+/// What the pods of a service account may do. An account with several rules has the rights of all those rules.
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
@@ -169,18 +170,18 @@ pub struct IssuerRef {
 pub struct AccessRule {
     /// The service account of the pods.
     pub service_account: AccountRef,
-    /// What they may do: `Reader`, `Worker`, `Publisher`, `Coordinator` or `Administrator`.
+    /// The role of the pods: `Reader`, `Worker`, `Publisher`, `Coordinator` or `Administrator`.
     pub role: AccessRole,
     /// For `Worker`: the only name under which a pod may publish. `{completion}` is its index in an indexed Job, `{job}`
     /// the Job and `{pod}` the pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub worker: Option<String>,
-    /// Patterns of the rounds that they may use, such as `levels-*`. Default: all, unless there are `series`.
+    /// Patterns of the rounds that the pods may use, such as `levels-*`. Default: all, unless there are `series`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 128)), extend("x-kubernetes-list-type" = "atomic"))]
     pub rounds: Vec<String>,
-    /// Names of the series that they may use, such as `blocklist`.
+    /// Names of the series that the pods may use, such as `blocklist`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 107)), extend("x-kubernetes-list-type" = "atomic"))]
     pub series: Vec<String>,
@@ -202,7 +203,7 @@ pub struct AccountRef {
     /// Name of the service account.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Its namespace. Default: that of the SilhouetteCluster.
+    /// Namespace of the service account. Default: that of the SilhouetteCluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,

@@ -184,7 +184,7 @@ fn a_long_note_is_cut_at_a_character_boundary() {
 fn page() -> String {
     let mut page = String::from(
         "# Operator events\n\n\
-         `kubectl describe slc NAME` and `kubectl events --for slc/NAME` show them. The operator writes an event when\n\
+         `kubectl describe slc NAME` and `kubectl events --for slc/NAME` show these events. The operator writes an event when\n\
          it has carried out a step or a condition has changed. It writes none while nothing happens, and does not\n\
          repeat the same message within ten minutes. Pending steps are not events: see the conditions and\n\
          `status.plan`.\n\n\

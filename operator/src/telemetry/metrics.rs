@@ -201,7 +201,7 @@ impl Metrics {
         );
         registry.register_with_unit(
             "silhouette_operator_look_duration",
-            "Duration of observing a cluster's objects and nodes; fresh ones read from the API server, past all caches",
+            "Duration of observing a cluster's objects and nodes; fresh ones read from the API server, bypassing all caches",
             Unit::Seconds,
             self.observation_durations.clone(),
         );
@@ -242,12 +242,12 @@ impl Metrics {
         );
         registry.register(
             "silhouette_operator_list_fresh",
-            "Whether an entry of a cluster's lists is fresh (1), or else outdated, stale, unreadable or never published (0)",
+            "Whether a list in spec.lists is fresh (1), or else outdated, stale, unreadable or never published (0)",
             self.lists_fresh.clone(),
         );
         registry.register(
             "silhouette_operator_list_readable",
-            "0 if an entry of a cluster's lists is missing, has expired or is not signed by its publicKey, and otherwise 1",
+            "0 if a list in spec.lists is missing, has expired or is not signed by its publicKey, and otherwise 1",
             self.lists_readable.clone(),
         );
         registry.register_with_unit(
@@ -258,7 +258,7 @@ impl Metrics {
         );
         registry.register_with_unit(
             "silhouette_operator_list_published_timestamp",
-            "When a Job last published an entry of a cluster's lists, in seconds since 1970",
+            "When a Job last published a list in spec.lists, in seconds since 1970",
             Unit::Seconds,
             self.lists_published.clone(),
         );
@@ -470,7 +470,7 @@ mod tests {
     fn page() -> String {
         let mut page = String::from(
             "# Operator metrics\n\n\
-             `GET /metrics` at the operator's HTTP address (`--http-addr`) returns them as OpenMetrics text. A \
+             `GET /metrics` at the operator's HTTP address (`--http-addr`) returns these metrics as OpenMetrics text. A \
              stand-by\n\
              returns the same metrics with zeros, and none about clusters.\n\n\
              This page is generated from the code: change the metric, then run `make docs`. The nodes' own metrics are \

@@ -34,7 +34,7 @@ pub struct CertificateTemplate {
         "must be at least one hour, in hours and minutes, such as 24h or 1h30m"
     ))]
     pub duration: Option<String>,
-    /// How long before its end the certificate is renewed, such as `8h`. Default: a third of its duration.
+    /// How long before its expiry the certificate is renewed, such as `8h`. Default: a third of its duration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 12))]
     #[x_kube(validation = (
@@ -121,11 +121,11 @@ pub struct PrivateKeyTemplate {
     // The schema of an optional enum would lose this description.
     #[schemars(with = "KeyAlgorithm")]
     pub algorithm: Option<KeyAlgorithm>,
-    /// Its size in bits. Default: 256 for ECDSA, 2048 for RSA.
+    /// Size of the key in bits. Default: 256 for ECDSA, 2048 for RSA.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 256, max = 4096))]
     pub size: Option<u32>,
-    /// Its format in the Secret: `PKCS1` or `PKCS8`. Default: that of cert-manager.
+    /// Format of the key in the Secret: `PKCS1` or `PKCS8`. Default: that of cert-manager.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "KeyEncoding")]
     pub encoding: Option<KeyEncoding>,
@@ -158,11 +158,11 @@ pub enum KeyEncoding {
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretTemplate {
-    /// Its labels.
+    /// Labels of the Secret.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 32, "additionalProperties" = { "type": "string", "maxLength": 63 }))]
     pub labels: BTreeMap<String, String>,
-    /// Its annotations.
+    /// Annotations of the Secret.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 32, "additionalProperties" = { "type": "string", "maxLength": 4096 }))]
     pub annotations: BTreeMap<String, String>,

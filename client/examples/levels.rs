@@ -1,4 +1,4 @@
-//! Two workers hold a part of a graph each. In one step of their computation each publishes the levels of its vertices,
+//! Two workers each hold a partition of a graph. In one step, each worker publishes the levels of its vertices,
 //! waits for the other, and looks up the levels of neighbours, without any node learning which.
 
 use silhouette_client::{Client, Error, RoundSpec};

@@ -1,4 +1,4 @@
-//! Defines the client, a worker's handle to a cluster.
+//! Defines the client, through which readers, publishers and workers reach a cluster.
 
 mod builder;
 
@@ -27,8 +27,25 @@ use crate::{
 /// Number of rounds to request per page. A node returns fewer if they are large.
 const ROUNDS_PER_PAGE: i32 = 1_000;
 
-/// A worker's access to a cluster. It is cheap to clone; clones share connections, the known members, and the hints and
-/// encodings of the rounds and lists that were read last.
+/// A client that publishes and reads lists and rounds.
+///
+/// To check a key in a signed list, you need a server's address, the name of the [`Series`] and the publisher's public key:
+///
+/// ```no_run
+/// use silhouette_client::{Client, lists::PublicKey};
+///
+/// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+/// let client = Client::builder().endpoint("https://lists.example/").build()?;
+/// // The public key is what `silhouettectl series keygen` printed.
+/// let public_key: PublicKey = "THE 64 DIGITS".parse()?;
+/// let blocklist = client.series("blocklist").verified_by([public_key])?;
+/// let verdicts = blocklist.check(["https://phishing.example/login"]).await?.verdicts;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A client is cheap to clone. Clones share their connections, the members that they have discovered, and the cache of
+/// hints and encodings for recently read rounds and lists.
 #[derive(Debug, Clone)]
 pub struct Client {
     pub(crate) network: Arc<Network>,
@@ -147,7 +164,7 @@ impl Client {
         Cluster::new(Arc::clone(&self.network))
     }
 
-    /// Returns the series with this name: a list that is replaced as a whole while clients read it. No node is asked.
+    /// Returns the series with this name, for publishing a list or checking keys. This call sends no request.
     pub fn series(&self, name: impl Into<String>) -> Series {
         Series::new(self.clone(), name.into())
     }

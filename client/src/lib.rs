@@ -1,11 +1,36 @@
-//! The client library of Silhouette: workers publish key-value pairs in rounds, then look up values without the servers
-//! learning which keys they look up.
+//! The client library of Silhouette. It publishes signed lists, and checks keys in them without the servers learning
+//! which keys you check.
 //!
-//! A [`Client`] starts with a few endpoints of a cluster and discovers the other members. It retries each call, at
-//! other nodes if necessary, until a node answers it, a node refuses it for good, or it has made no progress for [the
-//! timeout]. All calls of the protocol are idempotent, so a worker that got an error can simply repeat the call.
+//! # Check keys in a signed list
+//! ```no_run
+//! use silhouette_client::{
+//!     Client,
+//!     lists::{KeyKind, ListBuilder, SigningKey, Verdict},
+//! };
 //!
-//! # A round
+//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+//! let client = Client::builder().endpoint("127.0.0.1:7601").build()?;
+//!
+//! // The publisher signs and uploads a list of domains.
+//! let key = SigningKey::generate()?;
+//! let public_key = key.public_key();
+//! let mut domains = ListBuilder::new(KeyKind::Domain)?;
+//! domains.add(b"phishing.example", b"")?;
+//! client.series("blocklist").publish_hashed(domains.finish()?).sign_with(key).await?;
+//!
+//! // A reader needs the name of the series and the publisher's public key.
+//! let blocklist = client.series("blocklist").verified_by([public_key])?;
+//! let checked = blocklist.check(["https://www.phishing.example/login", "news.example"]).await?;
+//! assert!(matches!(checked.verdicts[..], [Verdict::Listed(_), Verdict::Unlisted]));
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! [`Series`] has the methods for lists, and the module [`lists`] reads list files and signing keys.
+//!
+//! # Exchange values in a round
+//! Workers can also publish key-value pairs in rounds, and then look up each other's values privately.
+//!
 //! ```no_run
 //! use silhouette_client::{Client, RoundSpec};
 //!
@@ -26,7 +51,10 @@
 //! # }
 //! ```
 //!
-//! A list that is replaced under one name, such as a daily blocklist, is a [`Series`] of rounds.
+//! # Retries
+//! A [`Client`] starts with a few endpoints of a cluster and discovers the other members. It retries each call, at
+//! other nodes if necessary, until a node answers it, a node refuses it for good, or it has made no progress for [the
+//! timeout]. All calls of the protocol are idempotent, so a worker that got an error can simply repeat the call.
 //!
 //! # Invariants
 //! - What a node can observe of lookups (the number, size and order of requests) depends only on the round's public

@@ -33,13 +33,13 @@ use crate::{Client, Error, Mode, Reason, Round};
 /// A shorter interval would keep a server busy with nothing but refreshes.
 const SHORTEST_REFRESH: Duration = Duration::from_millis(100);
 
-/// A list that is replaced as a whole while clients read it; made by [`Client::series`].
+/// A named list that its publisher replaces as a whole while clients read it. Get one from [`Client::series`].
 ///
 /// Each list is a round of its own, or several if it is large. Readers get the newest that is Ready, and never a mixture of two. One
-/// [earlier list](Pruning) is kept, so that a bad list can be [taken back](Self::rollback).
+/// [rollback list](Pruning) is kept, so that a bad list can be [rolled back](Self::rollback).
 ///
-/// A [hashed list](Self::publish_hashed) finds keys however people spell them, and can be signed. In the
-/// [other kind](Self::publish), keys match byte for byte. Readers use the same calls for both.
+/// A [hashed list](Self::publish_hashed) finds keys however people spell them, and can be signed. In an
+/// [unhashed list](Self::publish), keys match byte for byte. Readers use the same calls for both.
 ///
 /// ```no_run
 /// use silhouette_client::lists::{KeyKind, ListBuilder, SigningKey, Verdict};
@@ -83,7 +83,7 @@ impl Series {
     }
 
     /// Makes lookups accept only an unexpired list that was signed for this series with one of these keys. No node, mirror
-    /// or proxy can then forge a verdict. Give several keys while a publisher changes its key.
+    /// or proxy can then forge a verdict. Pass several keys during a key rotation.
     ///
     /// # Errors
     /// [`Error::InvalidArgument`] if there is no key, so that verification cannot be lost by accident.
@@ -97,16 +97,17 @@ impl Series {
 
     /// Sets how lookups read the list; [`Mode::Auto`] by default.
     ///
-    /// While no server answers, a list that is downloaded and [verified](Self::verified_by) answers until it expires, marked as
-    /// [possibly old](Edition::possibly_old). Only the first such lookup waits, for a second. [`Mode::Pir`] never reads a download.
+    /// During an outage, lookups keep using a downloaded and [verified](Self::verified_by) list until it expires, and mark it
+    /// as [possibly old](Edition::possibly_old). Only the first of these lookups waits for the servers, for one second.
+    /// [`Mode::Pir`] never reads a download.
     #[must_use]
     pub fn mode(self, mode: Mode) -> Self {
         Self { mode, ..self }
     }
 
     /// Makes each lookup fail if it takes longer than this, whether or not it makes progress. The error is
-    /// [`Error::TimedOut`], unless servers have refused the lookup or could not be reached. A hint or download that it has begun
-    /// goes on, and serves the next lookup.
+    /// [`Error::TimedOut`], unless servers have refused the lookup or could not be reached. A hint or download that has begun
+    /// continues in the background, and the next lookup uses it.
     #[must_use]
     pub fn deadline(self, deadline: Duration) -> Self {
         Self { deadline: Some(deadline), ..self }
@@ -115,9 +116,10 @@ impl Series {
     /// Keeps a downloaded copy of the newest list, and looks for a new one at this interval, which is at least 0.1 s. Lookups read
     /// the copy whatever their mode, and send nothing.
     ///
-    /// It begins with the first lookup or [`Series::newest`], which waits for the download, and lasts as long as the client. A
-    /// copy may be behind its series by the interval. Two seconds later it is [marked](Edition::possibly_old), and a
-    /// [verified](Self::verified_by) one then answers until it expires. If a server refuses the series, lookups fail.
+    /// The first lookup or call of [`Series::newest`] waits for the download. The client then refreshes the copy for as long
+    /// as the client exists, so the copy may lag by one interval. Once a refresh is two seconds overdue, the copy is marked as
+    /// [possibly old](Edition::possibly_old). A [verified](Self::verified_by) copy then stays in use until it expires.
+    /// If a server refuses the series, lookups fail.
     #[must_use]
     pub fn refresh(self, interval: Duration) -> Self {
         Self { refresh: Some(interval.max(SHORTEST_REFRESH)), ..self }

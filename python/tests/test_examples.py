@@ -15,8 +15,10 @@ import pytest
 import silhouette_client
 import silhouette_graph
 from nodes import PROGRAMS
+from silhouette_client import LocalNode, SigningKey, connect
 
 GUIDES = Path(__file__).parents[2] / "docs/guides"
+README = Path(__file__).parents[1] / "README.md"
 
 
 @pytest.fixture(autouse=True)
@@ -40,6 +42,19 @@ def test_docstrings_show_what_happens(example: doctest.DocTest) -> None:
     report = io.StringIO()
     doctest.DocTestRunner(optionflags=doctest.ELLIPSIS).run(example, out=report.write)
     assert not report.getvalue()
+
+
+def test_the_readme_checks_a_key_in_a_signed_list(capsys: pytest.CaptureFixture[str]) -> None:
+    [program] = re.findall(r"```python\n(.*?)```", README.read_text(), re.DOTALL)
+    before, after = program.split("https://lists.example/")
+    key = SigningKey.generate()
+    names: dict[str, Any] = {}
+    with LocalNode() as node, connect(node.endpoint) as client:
+        client.series("blocklist").publish_hashed(["phishing.example"], keys="domain", sign_with=key)
+        program = (before + node.endpoint + after).replace("THE 64 DIGITS", key.public_key)
+        exec(compile(program, README.name, "exec"), names)
+    assert capsys.readouterr().out == "listed\n"
+    assert names["checked"].verified
 
 
 @pytest.mark.parametrize("guide", ["python.md", "python-graphs.md", "own-algorithm.md", "../reference/algorithms.md"])

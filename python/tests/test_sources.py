@@ -1,4 +1,4 @@
-"""A hashed list joins several sources, and an allowlist frees keys."""
+"""A hashed list joins several sources, and an allowlist exempts keys."""
 
 import asyncio
 import io

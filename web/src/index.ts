@@ -1,6 +1,6 @@
 /**
- * Private lookups in Silhouette, from a browser or Node.js. The node does not learn which key is read, and with the
- * publisher's public key it cannot forge a verdict.
+ * Checks keys in a signed Silhouette list, from a browser or Node.js. The server does not learn which keys you check.
+ * If you give the publisher's public key, the server cannot forge a verdict either.
  *
  * ```ts
  * const client = await connect("https://lists.example:7604");
@@ -53,11 +53,11 @@ export interface SeriesOptions {
 
 /** A client of one node or mirror, or of a load balancer in front of several. */
 export interface Client {
-  /** The series with this name and these public keys. What it has fetched of its current list is kept as long as the client. */
+  /** Returns the series with this name and these public keys. The client caches what it fetches of the current list. */
   series(name: string, options?: SeriesOptions): Series;
 }
 
-/** Prepares lookups at a node's `--web-addr`. The first lookup makes the first request. */
+/** Returns a client for the URL of a server's `--web-addr`. No request is sent until the first lookup. */
 export async function connect(url: string | URL, options: Options = {}): Promise<Client> {
   if (Object.hasOwn(options, "publicKey")) {
     throw invalidArgument("publicKey is an option of a series: client.series(name, { publicKey })");

@@ -46,7 +46,13 @@ interface Question {
   readonly isStrict: boolean;
 }
 
-/** A list that is replaced as a whole while clients read it. */
+/**
+ * A named list that its publisher replaces as a whole while clients read it. To check keys in a signed list:
+ *
+ * ```ts
+ * const { results } = await client.series("blocklist", { publicKey }).check(["https://www.phishing.example/login"]);
+ * ```
+ */
 export class Series {
   /** The name of the series. */
   readonly name: string;
@@ -86,7 +92,7 @@ export class Series {
   }
 
   /**
-   * Returns the key's value in the newest list, or `null` if it is not in there. The node does not learn the key. If the list
+   * Returns the key's value in the newest list, or `null` if it is not listed. The node does not learn the key. If the list
    * is possibly old, this warns on the console, once for each list.
    */
   async get(key: Key, options?: CallOptions): Promise<Uint8Array | null> {

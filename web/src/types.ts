@@ -5,7 +5,7 @@ export type Key = string | Uint8Array;
 
 /** Settings of a call. */
 export interface CallOptions {
-  /** Ends the call, which then fails with the signal's reason. Other calls go on. */
+  /** Aborts the call, which then fails with the signal's reason. Other calls continue. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -63,9 +63,9 @@ export type KeyResult =
     }
   | { readonly verdict: "unlisted" }
   | {
-      /** The list cannot answer for this key. What the key was meant to name may well be listed. */
+      /** The key is not valid for this list. Treat it as "unknown", since the intended key may be listed. */
       readonly verdict: "invalid";
-      /** What a key should be, as in "not a valid host name". It never contains the key. */
+      /** What is wrong with the key, such as "not a valid host name". It never contains the key. */
       readonly problem: string;
     };
 

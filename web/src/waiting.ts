@@ -87,11 +87,11 @@ export async function allOf<T extends readonly unknown[] | []>(tasks: T) {
 
 /** Runs a limited number of tasks at a time, in the order of their arrival. */
 export class Queue {
-  #freePlaces: number;
+  #freeSlots: number;
   readonly #waiting = new Set<() => void>();
 
-  constructor(places: number) {
-    this.#freePlaces = places;
+  constructor(limit: number) {
+    this.#freeSlots = limit;
   }
 
   async run<T>(deadline: Deadline, task: () => Promise<T>): Promise<T> {
@@ -105,17 +105,17 @@ export class Queue {
       await deadline.wait(turn);
       return await task();
     } finally {
-      // A task that gave up while it was waiting has no place to return.
-      if (!this.#waiting.delete(admit)) this.#freePlaces += 1;
+      // A task that gave up while it was waiting has no slot to release.
+      if (!this.#waiting.delete(admit)) this.#freeSlots += 1;
       this.#admitNext();
     }
   }
 
   #admitNext(): void {
     const [admit] = this.#waiting;
-    if (!admit || this.#freePlaces === 0) return;
+    if (!admit || this.#freeSlots === 0) return;
     this.#waiting.delete(admit);
-    this.#freePlaces -= 1;
+    this.#freeSlots -= 1;
     admit();
   }
 }

@@ -69,7 +69,7 @@ test("in a list of ranges, an address of either family matches, and a name is in
   assert.deepEqual(await matches("ranges", Object.keys(expected)), Object.values(expected));
 });
 
-test("an exception frees a name within a listed domain", async () => {
+test("an exception exempts a name within a listed domain", async () => {
   await testbed.publish("excepted", ["||ads.example^", "@@||cdn.ads.example^"]);
   const keys = ["www.ads.example", "cdn.ads.example", "a.cdn.ads.example"];
   assert.deepEqual(await matches("excepted", keys), ["ads.example", "unlisted", "unlisted"]);

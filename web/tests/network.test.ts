@@ -112,7 +112,7 @@ test("aborting the lookup that downloads the manifest or the hint does not fail 
   }
 });
 
-test("a lookup can be aborted in the queue and in flight, and frees its place", async () => {
+test("a lookup can be aborted in the queue and in flight, and releases its slot", async () => {
   const series = await openInPage();
   const areWithheld = withhold("Query", 4);
   const running = await Promise.all([1, 2, 3, 4].map(() => begin(series)));

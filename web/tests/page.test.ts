@@ -154,7 +154,7 @@ test("the page serves a user's table, and keeps it if a bad download replaces th
   const page = await open({}, await own.start(0));
   await page.getByText("your list feed.csv").waitFor();
   assert.match(await check(page, "BAD.example/x"), /^On the list.*entry bad\.example\/x.*malware.*Signature checked/s);
-  // The titles are skipped too.
+  // The header row is skipped too.
   assert.deepEqual(await page.locator("#summary dd").allInnerTexts(), ["43", "1", "2"]);
   assert.doesNotMatch(await page.locator("#publishing").innerText(), /whole site/);
   await page.getByText(/^\d warnings?$/).click();

@@ -195,7 +195,7 @@ function compareForms(name: string, readUrls: () => string[]): void {
   });
 
   test(`${name} keep their normal form when Chromium opens them`, async (context) => {
-    // Blanks at the end count as pasted by mistake, although a browser would keep those beyond ASCII.
+    // Spaces at the end count as pasted by mistake, although a browser would keep those beyond ASCII.
     const all = readUrls().filter((url) => /^\s*https?:/i.test(url) && !/\p{White_Space}$/u.test(url));
     const forms = formsInRust(all);
     // A host of one label is left out, since it is invalid once its path begins with two slashes.

@@ -29,7 +29,7 @@ pub struct HashedList {
     pub fingerprint_bytes: usize,
     /// A key that is not listed is reported as listed at most once in this many lookups; for domains and URLs, in this many
     /// labels, segments and parameters.
-    /// It is [`u64::MAX`] if false hits are rarer still.
+    /// It is [`u64::MAX`] if false positives are rarer still.
     pub false_hits_one_in: u64,
 }
 

@@ -12,9 +12,9 @@ use crate::{Phase, Round, RoundSpec, RoundUid, Workers};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Pruning {
-    /// The lists that are deleted: all but a spare one. That is the last hashed list with other entries, unless its signature has
-    /// expired, and otherwise the previous list. A list that would outlive the new one is never kept, since readers would then get
-    /// it again.
+    /// The lists that are deleted: all but the rollback list, which is the most recent hashed list with different entries.
+    /// If there is none, or its signature has expired, the previous list is kept instead. A list that would outlive the new one
+    /// is never kept, since readers would then get it again.
     pub deleted: Vec<Round>,
     /// Ready rounds that have the name of a list, but were not published as one. They are kept.
     pub spared: Vec<Round>,
@@ -22,7 +22,7 @@ pub struct Pruning {
     pub(super) kept: Option<RoundUid>,
 }
 
-/// What the choice of the spare list needs to know about a new hashed list.
+/// What the choice of the rollback list needs to know about a new hashed list.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Successor {
     /// If it has the entries of the list in service: when they last changed.

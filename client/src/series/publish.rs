@@ -56,7 +56,7 @@ pub struct PublishList<'a> {
 }
 
 impl Series {
-    /// Publishes these pairs as the next list, waits until it is Ready, and [deletes](Pruning) all but the newest two lists.
+    /// Publishes these pairs as an unhashed list, waits until it is Ready, and [deletes](Pruning) all but the newest two lists.
     /// Repeated pairs count once. For a set of keys, give each an empty value. Keys match byte for byte; for
     /// domains, hashes or a signature, use [`Series::publish_hashed`].
     ///

@@ -74,7 +74,7 @@ pub struct HashedDryRun {
 
 impl Series {
     /// Publishes a hashed list, waits until readers get it, and [deletes](Pruning) all earlier lists but one. Readers find
-    /// its keys however they are spelt, and notice a damaged answer. A series is hashed from its first list, or never.
+    /// its keys however they are spelt, and notice a damaged answer. A series cannot mix hashed and unhashed lists.
     ///
     /// A list that exceeds 1,400 MiB or the cluster's `max_bytes_per_round` is published as up to 16 rounds, its parts.
     /// Their number is the one that makes a first lookup cheapest.
@@ -144,10 +144,13 @@ impl<'a> PublishHashed<'a> {
         self
     }
 
-    /// Refuses a list with fewer entries. This replaces the default rules, which refuse an empty list, three entries or fewer
-    /// after a hundred, and less than half the entries of a list in service with more than 1,024. Those also refuse
-    /// one of [several sources](silhouette_lists::ListBuilder::begin_source) that is empty, or has halved from a hundred or more
-    /// and so lost at least 5 % of the list.
+    /// Refuses a list with fewer entries. This replaces the default rules, which refuse a list if:
+    ///
+    /// - it is empty;
+    /// - it has three entries or fewer, and the list in service has a hundred or more;
+    /// - it has less than half the entries of a list in service with more than 1,024; or
+    /// - one of [several sources](silhouette_lists::ListBuilder::begin_source) is empty, or has halved from a hundred entries
+    ///   or more and so lost at least 5 % of the list.
     pub fn min_keys(mut self, entries: u64) -> Self {
         self.publisher.min_keys = Some(entries);
         self
@@ -165,9 +168,9 @@ impl<'a> PublishHashed<'a> {
         self
     }
 
-    /// Sets the length of each key's fingerprint: 5 to 16 bytes, and 10 by default. Five halve the nodes' memory, but a key that
-    /// is not listed then matches about once in 200 million lookups. That suits passwords, but not a list that grants access.
-    /// A list with exceptions within its entries gets at least ten, with a warning.
+    /// Sets the length of each key's fingerprint: 5 to 16 bytes, and 10 by default. Five bytes halve the nodes' memory, but
+    /// give a false positive about once in 200 million lookups. That suits passwords, but not a list that grants access.
+    /// If an exception exempts part of an entry, a length below ten is raised to ten, with a warning.
     pub fn fingerprint_bytes(mut self, bytes: u8) -> Self {
         self.publisher.fingerprint_bytes = bytes.into();
         self

@@ -102,7 +102,7 @@ pub(crate) fn list_flags_in_python(message: &str) -> String {
         };
         let next = words.peek().copied().filter(|_| argument.ends_with('=')).unwrap_or_default();
         let value = next.trim_end_matches([',', ';']);
-        // A title is always the last word.
+        // A column name is always the last word.
         let is_text = value.parse::<KeyKind>().is_ok() || word == "--column" && words.clone().count() == 1;
         if value.parse::<u64>().is_ok() {
             argument.extend(words.next());

@@ -148,7 +148,7 @@ impl Draft {
         Ok(Self { compilation: Some(compilation), ..*self })
     }
 
-    /// Removes repeated, covered and freed entries.
+    /// Removes duplicate, covered and exempted entries.
     fn finish<'py>(&mut self, py: Python<'py>, progress: &Progress) -> Started<'py> {
         let compilation = self.compilation.take().ok_or_else(already_used)?;
         let value_type = self.value_type.unwrap_or_default();

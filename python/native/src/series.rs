@@ -20,7 +20,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Series(pub(crate) silhouette_client::Series);
 
-/// Which list of a series was in service before a download; made by `Series.baseline`.
+/// Records which list was in service before a feed was downloaded. Get one from `Series.baseline`.
 #[pyclass(frozen, from_py_object, module = "silhouette_client._native")]
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Baseline(silhouette_client::Baseline);

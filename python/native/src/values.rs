@@ -149,7 +149,7 @@ pub(crate) fn encode_value(
 /// The bytes of all keys.
 pub(crate) fn encode_keys(keys: &Bound<'_, PyAny>) -> PyResult<Vec<Vec<u8>>> {
     if keys.is_instance_of::<PyString>() || keys.is_instance_of::<PyBytes>() {
-        return Err(PyTypeError::new_err("keys are a list; for one key, use get"));
+        return Err(PyTypeError::new_err("keys are passed as a list; for one key, use get"));
     }
     let mut encoded = Vec::with_capacity(keys.len().unwrap_or_default());
     for (position, key) in keys.try_iter()?.enumerate() {

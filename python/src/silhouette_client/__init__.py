@@ -1,12 +1,19 @@
-"""Workers publish key-value pairs in rounds, then look values up without the servers learning which keys they read.
+"""Publish signed lists, and check keys in them without the servers learning which keys you check.
 
->>> import silhouette_client
->>> from silhouette_client import RoundSpec
->>> client = silhouette_client.connect()
->>> degrees = client.start_round("degrees-0", RoundSpec(workers=1))
->>> published = client.publish(degrees, "worker-0", {"vertex-17": 3})
->>> client.get_many(client.wait(degrees), ["vertex-17", "vertex-99"], int)
-[3, None]
+This example starts a temporary node, publishes a signed list of domains, and checks a URL and a domain against it. A
+reader needs only a server's address, the name of the series and the publisher's public key.
+
+>>> from silhouette_client import LocalNode, SigningKey, connect
+>>> key = SigningKey.generate()
+>>> with LocalNode() as node, connect(node.endpoint) as client:
+...     blocklist = client.series("blocklist", public_key=key.public_key)
+...     published = blocklist.publish_hashed(["phishing.example"], keys="domain", sign_with=key)
+...     checked = blocklist.check(["https://www.phishing.example/login", "news.example"])
+>>> [each.verdict for each in checked.results], checked.verified
+(['listed', 'unlisted'], True)
+
+Start with `connect`, or with `connect_async` if you use asyncio. `Series` has the methods for lists. Workers can also
+exchange keys and values in rounds, as `Client.start_round` shows.
 """
 
 from ._native import VERSION, Baseline

@@ -17,7 +17,7 @@ from .errors import SilhouetteWarning
 from .rounds import Published, Round
 
 Mode: TypeAlias = Literal["auto", "pir", "download"]
-"""How values are read: by private queries, by a download of all, or by what takes fewer bytes."""
+"""How lookups read values: by private queries, by downloading everything, or by whichever transfers fewer bytes."""
 
 Found: TypeAlias = Future[tuple[list[Any], TypeName | None]]
 """Values that were looked up, and the type that their round records."""

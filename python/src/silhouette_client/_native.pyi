@@ -102,7 +102,8 @@ _SeriesValues: TypeAlias = tuple[_Edition, _Values, list[bytes | None]]
 _CheckedKeys: TypeAlias = tuple[_Edition, _Values, list[bytes | None], list[str | None]]
 
 @final
-class Baseline: ...
+class Baseline:
+    """Records which list was in service before a feed was downloaded. Get one from `Series.baseline`."""
 
 def check_signer(key: SigningKey | None, public_key: str) -> None: ...
 

@@ -15,40 +15,43 @@ DIRECTORY = {"ca_certificate": "ca.crt", "certificate": "tls.crt", "key": "tls.k
 
 
 class ConnectionOptions(TypedDict, total=False):
-    """How to connect. The files are read again when they change."""
+    """The keyword arguments of `connect` and `connect_async`. The client reloads the files when they change."""
 
     timeout: float
-    """Seconds that a call may go without progress; 30 by default."""
+    """The number of seconds that a call may go without progress. The default is 30."""
 
     tls_dir: str | os.PathLike[str]
-    """A directory of `silhouettectl certificates create`, with `ca.crt`, `tls.crt` and `tls.key`."""
+    """A directory with `ca.crt`, `tls.crt` and `tls.key`, as written by `silhouettectl certificates create`."""
 
     ca_certificate: str | os.PathLike[str]
-    """PEM file with the authority that issued the nodes' certificates."""
+    """A PEM file with the CA that issued the nodes' certificates."""
 
     system_ca: bool
     """Whether to trust the operating system's CAs, in place of `ca_certificate`."""
 
     certificate: str | os.PathLike[str]
-    """PEM file with the client's certificate; needs `key`."""
+    """A PEM file with the client's certificate. Pass `key` with it."""
 
     key: str | os.PathLike[str]
-    """PEM file with the certificate's private key."""
+    """A PEM file with the certificate's private key."""
 
     token_file: str | os.PathLike[str]
-    """File with a token, which replaces the certificate."""
+    """A file with a token, which authenticates the client instead of a certificate."""
 
     server_name: str
     """Name to expect in the nodes' certificates, instead of the host in the endpoint."""
 
     discover_members: bool
-    """Whether to use members beyond the endpoints; `False` behind a load balancer or gateway."""
+    """Whether to discover and use the cluster's other members. Pass `False` behind a load balancer or gateway."""
 
     trust: Literal["any-node", "majority"]
-    """Whom lookups believe: the node that is asked (the default), or a majority of three or more endpoints."""
+    """Whether lookups trust a single node (the default), or need a majority of three or more endpoints to agree."""
 
     cache_bytes: int
-    """Bound on the memory for hints and downloads; 1 GiB by default. Copies with `refresh` stay even beyond it."""
+    """The memory limit of the cache for hints and downloads. The default is 1 GiB.
+
+    Copies that are kept with `refresh` stay in memory even if they exceed the limit.
+    """
 
 
 def variable(environment: Mapping[str, str], name: str) -> str:

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 Key: TypeAlias = str | bytes | int
-"""A whole number is the same key as its digits."""
+"""A key. An integer is the same key as the string of its digits."""
 
 Value: TypeAlias = bytes | str | int | float
 
@@ -20,7 +20,7 @@ TypeName: TypeAlias = Literal["bytes", "text", "i64", "u64", "f64", "json"]
 """The names that rounds and `silhouettectl` have for types of values."""
 
 KeyKind: TypeAlias = Literal["domain", "host", "url", "ip", "hex", "text"]
-"""What the keys of a hashed list are, which decides the spellings that match."""
+"""The kind of key that a hashed list holds, which determines the spellings that match."""
 
 Array: TypeAlias = np.ma.MaskedArray[Any, np.dtype[Any]]
 
@@ -67,9 +67,9 @@ def pairs(given: Pairs) -> Iterable[tuple[Hashable, Any]]:
 
 
 def refuse_table(keys: object) -> None:
-    """Refuses a data frame in place of keys: iterating over it gives its columns or their titles."""
+    """Refuses a data frame in place of keys: iterating over it gives its columns or column names."""
     if hasattr(keys, "columns"):
-        raise TypeError('keys are not a whole table; pass one of its columns, such as table["domain"]')
+        raise TypeError('keys are a single column, not a table; pass one of its columns, such as table["domain"]')
 
 
 def columns(keys: npt.ArrayLike, values: npt.ArrayLike) -> tuple[Iterable[tuple[Key, Value]], TypeName]:

@@ -1,4 +1,4 @@
-"""The client whose calls are awaited."""
+"""The asynchronous client, for asyncio."""
 
 import asyncio
 from collections.abc import Iterable
@@ -16,46 +16,58 @@ from .series import AsyncSeries, Omitted, PublicKeys, public_keys
 
 
 def connect_async(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> "AsyncClient":
-    """Returns a client for asyncio. It takes what `connect` takes.
-
-    >>> import asyncio
-    >>> from silhouette_client import RoundSpec, connect_async
-    >>> async def exchange():
-    ...     async with connect_async() as client:
-    ...         levels = await client.start_round("levels-2", RoundSpec(workers=2))
-    ...         await asyncio.gather(
-    ...             client.publish(levels, "worker-0", {"vertex-1": 3}),
-    ...             client.publish(levels, "worker-1", {"vertex-2": 5}),
-    ...         )
-    ...         await client.wait(levels)
-    ...         return await client.get_many(levels, ["vertex-2", "vertex-3"], int)
-    >>> asyncio.run(exchange())
-    [5, None]
-    """
+    """Returns a client for asyncio. The arguments are the same as for `connect`. See `AsyncClient` for an example."""
     return AsyncClient(endpoints, **options)
 
 
 class AsyncClient(Connection):
-    """A worker's access to a cluster; made by `connect_async`.
+    """The asyncio version of `Client`, with the same methods. Create one with `connect_async`.
 
-    Its methods are those of `Client`. Cancelling a task ends the call that it awaits, so `asyncio.timeout` limits a
-    wait. A download that a lookup has begun goes on, and serves the next lookup.
+    >>> import asyncio
+    >>> from silhouette_client import SigningKey, connect_async
+    >>> key = SigningKey.generate()
+    >>> async def main():
+    ...     async with connect_async() as client:
+    ...         spam = client.series("spam-sites", public_key=key.public_key)
+    ...         await spam.publish_hashed(["spam.example"], keys="domain", sign_with=key)
+    ...         checked = await spam.check(["https://spam.example/offer"])
+    ...         print(checked.results[0].verdict, checked.verified)
+    >>> asyncio.run(main())
+    listed True
+
+    Cancelling a task cancels the call that it awaits, so you can set a time limit with `asyncio.timeout`. A download
+    that has already begun continues in the background, and the next lookup uses it.
     """
 
     async def start_round(self, id: str, spec: RoundSpec) -> Round:
-        """Starts a round, or returns it if it was started with the same spec. Every worker may call this."""
+        """Starts a round, or returns it if it was started with the same spec. Every worker may call this.
+
+        >>> import asyncio
+        >>> from silhouette_client import RoundSpec, connect_async
+        >>> async def exchange():
+        ...     async with connect_async() as client:
+        ...         levels = await client.start_round("levels-2", RoundSpec(workers=2))
+        ...         await asyncio.gather(
+        ...             client.publish(levels, "worker-0", {"vertex-1": 3}),
+        ...             client.publish(levels, "worker-1", {"vertex-2": 5}),
+        ...         )
+        ...         await client.wait(levels)
+        ...         return await client.get_many(levels, ["vertex-2", "vertex-3"], int)
+        >>> asyncio.run(exchange())
+        [5, None]
+        """
         return await asyncio.wrap_future(self._native.start_round(id, spec))
 
     async def publish(
         self, round: Round | str, worker: str, pairs: Pairs, *, value_type: type[Value] | None = None
     ) -> Published:
-        """Publishes all pairs of one worker; there may be none."""
+        """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty."""
         return warn_if_unchecked(await asyncio.wrap_future(self._publish(round, worker, pairs, value_type, None)))
 
     async def publish_array(
         self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike
     ) -> Published:
-        """Publishes arrays of keys and numbers, as one worker."""
+        """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
         return warn_if_unchecked(await asyncio.wrap_future(self._publish_array(round, worker, keys, values, None)))
 
     async def wait(self, round: Round | str) -> Round:
@@ -67,7 +79,7 @@ class AsyncClient(Connection):
     @overload
     async def get(self, round: Round | str, key: Key, value_type: None = None) -> Any: ...
     async def get(self, round: Round | str, key: Key, value_type: Any = None) -> Any:
-        """Looks up one key; `None` if it was not published."""
+        """Returns the value of one key in a round, or `None` if the key was not published."""
         return (await self.get_many(round, [key], value_type))[0]
 
     @overload
@@ -99,7 +111,7 @@ class AsyncClient(Connection):
         exactly: int | None = None,
         mode: Mode = "auto",
     ) -> list[Any]:
-        """Looks up keys without any node learning which; `None` for those that were not published."""
+        """Looks up keys in a round, without any node learning which keys they are."""
         call = self._get_many(round, keys, value_type, exactly, mode, None)
         return self._with_warnings(await asyncio.wrap_future(call))[0]
 
@@ -112,16 +124,16 @@ class AsyncClient(Connection):
         exactly: int | None = None,
         mode: Mode = "auto",
     ) -> Array:
-        """Looks up an array of keys. The result has its shape, and is masked where a key was not published."""
+        """Looks up an array of keys, and returns an array of the same shape in which absent keys are masked."""
         call = self._get_array(round, keys, dtype, exactly, mode, None)
         return _values.masked(self._with_warnings(await asyncio.wrap_future(call)), keys, dtype)
 
     async def get_round(self, round: Round | str) -> Round:
-        """Describes a round as it is now."""
+        """Returns the current state of a round."""
         return await asyncio.wrap_future(self._native.get_round(round))
 
     async def list_rounds(self) -> list[Round]:
-        """Describes all rounds, oldest first."""
+        """Returns all rounds, oldest first."""
         return await asyncio.wrap_future(self._native.list_rounds())
 
     def series(
@@ -133,7 +145,7 @@ class AsyncClient(Connection):
         deadline: float | None = None,
         refresh: float | None = None,
     ) -> AsyncSeries:
-        """Returns the series with this name, whose lists must be signed if a public key is given. No node is asked."""
+        """Returns the series with this name, for publishing a list or checking keys. This call sends no request."""
         return AsyncSeries(self, name, public_keys(public_key), mode, deadline, refresh)
 
     async def list_series(self) -> list[str]:
@@ -141,7 +153,7 @@ class AsyncClient(Connection):
         return await asyncio.wrap_future(self._native.list_series())
 
     async def seal_round(self, round: Round | str) -> Round:
-        """Closes an open round now, with what was published so far."""
+        """Seals an open round with the pairs that have been published so far, without waiting for more workers."""
         return await asyncio.wrap_future(self._native.seal_round(round))
 
     async def delete_round(self, round: Round | str) -> None:

@@ -1,4 +1,4 @@
-"""The client whose calls return when they are done."""
+"""The synchronous client, whose calls block until they have finished."""
 
 from collections.abc import Iterable
 from types import TracebackType
@@ -17,54 +17,67 @@ from .series import Omitted, PublicKeys, Series, public_keys
 
 
 def connect(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> "Client":
-    """Returns a client of the cluster to which these nodes belong.
+    """Returns a client for the servers at these endpoints.
 
-    One reachable node is enough, because it names the others. What is not given is taken from the environment variables
-    of `silhouettectl`, such as `SILHOUETTECTL_ENDPOINTS` and `SILHOUETTECTL_TOKEN_FILE`; the default is a node on this
-    machine.
+    One reachable node is enough, because the client discovers the others from it. Settings that you leave out come from
+    the environment variables of `silhouettectl`, such as `SILHOUETTECTL_ENDPOINTS` and `SILHOUETTECTL_TOKEN_FILE`. The
+    default endpoint is `127.0.0.1:7601`. See `Client` for an example.
 
     Args:
-        endpoints: Client addresses of nodes, `host:port`, as a list or separated by commas. Readers can also give
-            a URL, such as `https://lists.example/`, which is reached through any proxy in `HTTPS_PROXY`.
-        **options: `timeout` in seconds, and the files that secure the connection: `tls_dir`, or `ca_certificate` with
-            `token_file` or with `certificate` and `key`. With `trust="majority"` and three or more endpoints, lookups
-            believe only what a majority of these says alike.
-
-    >>> from silhouette_client import RoundSpec, connect
-    >>> with connect() as client:
-    ...     degrees = client.start_round("degrees-1", RoundSpec(workers=1))
-    ...     published = client.publish(degrees, "worker-0", {"vertex-17": 3, "vertex-4": 11})
-    ...     ready = client.wait(degrees)
-    ...     client.get(degrees, "vertex-17", int)
-    3
+        endpoints: Client addresses of nodes, each as `host:port`, in a list or separated by commas. Readers can also
+            pass a URL, such as `https://lists.example/`, which uses the proxy in `HTTPS_PROXY` if that is set.
+        **options: Any of the `ConnectionOptions`, such as `timeout` in seconds. For TLS, pass `tls_dir`, or pass
+            `ca_certificate` with either `token_file` or `certificate` and `key`. With `trust="majority"` and three or
+            more endpoints, lookups accept only answers on which a majority of the endpoints agree.
     """
     return Client(endpoints, **options)
 
 
 class Client(Connection):
-    """A worker's access to a cluster; made by `connect`.
+    """A client that publishes and reads lists and rounds. Create one with `connect`.
 
-    Threads may share it. A forked process can keep using it, and it can be pickled: the copy reconnects with the
-    same settings. While a call waits, other threads run, and Ctrl-C ends it.
+    >>> from silhouette_client import SigningKey, connect
+    >>> key = SigningKey.generate()
+    >>> with connect() as client:
+    ...     malware = client.series("malware-sites", public_key=key.public_key)
+    ...     published = malware.publish_hashed(["malware.example"], keys="domain", sign_with=key)
+    ...     checked = malware.check(["https://malware.example/download"])
+    >>> checked.results[0].verdict, checked.verified
+    ('listed', True)
+
+    A client is thread-safe, and a forked process can keep using it. It can also be pickled: the copy reconnects with
+    the same settings. While a call waits, other threads keep running, and Ctrl-C interrupts the call.
     """
 
     def start_round(self, id: str, spec: RoundSpec) -> Round:
-        """Starts a round, or returns it if it was started with the same spec. Every worker may call this."""
+        """Starts a round, or returns it if it was started with the same spec. Every worker may call this.
+
+        Each worker then publishes its key-value pairs, waits for the other workers, and looks values up:
+
+        >>> from silhouette_client import RoundSpec, connect
+        >>> with connect() as client:
+        ...     degrees = client.start_round("degrees-1", RoundSpec(workers=1))
+        ...     published = client.publish(degrees, "worker-0", {"vertex-17": 3, "vertex-4": 11})
+        ...     ready = client.wait(degrees)
+        ...     client.get(degrees, "vertex-17", int)
+        3
+        """
         return result(self._native.start_round(id, spec))
 
     def publish(
         self, round: Round | str, worker: str, pairs: Pairs, *, value_type: type[Value] | None = None
     ) -> Published:
-        """Publishes all pairs of one worker; there may be none.
+        """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty.
 
-        A worker publishes once. Repeating the call with the same pairs changes nothing, so a worker may crash and start
-        over. Once the round is Ready, its pairs can no longer be compared, and a repeated call warns.
+        A worker publishes once per round. Repeating the call with the same pairs changes nothing, so a worker may crash
+        and start over. Once the round is ready, the nodes can no longer compare the pairs, so a repeated call issues a
+        warning.
 
         Args:
             round: The round, or its id.
             worker: The worker's name.
-            pairs: A dictionary, a `pandas.Series`, or pairs of a key and a value. Numbers become 8 bytes.
-            value_type: Converts numbers: with `float`, the value 3 is published as 3.0.
+            pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples. A numeric value is stored in 8 bytes.
+            value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
 
         >>> with connect() as client:
         ...     ranks = client.start_round("ranks-1", RoundSpec(workers=1, fixed_value_bytes=8))
@@ -76,7 +89,7 @@ class Client(Connection):
         return warn_if_unchecked(result_shown(call, progress, "publishing"))
 
     def publish_array(self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike) -> Published:
-        """Publishes arrays of keys and numbers, as one worker, without masked entries. Otherwise like `publish`."""
+        """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
         progress = Progress()
         call = self._publish_array(round, worker, keys, values, progress)
         return warn_if_unchecked(result_shown(call, progress, "publishing"))
@@ -86,9 +99,9 @@ class Client(Connection):
 
         Raises:
             RoundFailedError: The round will never be ready.
-            RoundGoneError: It was deleted.
-            TimedOutError: It was not ready after `timeout` seconds. Without a timeout, the wait continues while the
-                cluster can be reached.
+            RoundGoneError: The round was deleted.
+            TimedOutError: The round was not ready after `timeout` seconds. Without a timeout, the call waits for as
+                long as the cluster is reachable.
         """
         progress = Progress()
         return result_shown(self._native.wait(round, timeout, progress), progress, "waiting", "workers")
@@ -98,9 +111,9 @@ class Client(Connection):
     @overload
     def get(self, round: Round | str, key: Key, value_type: None = None) -> Any: ...
     def get(self, round: Round | str, key: Key, value_type: Any = None) -> Any:
-        """Looks up one key; `None` if it was not published.
+        """Returns the value of one key in a round, or `None` if the key was not published.
 
-        It costs as much as all keys that the round expects a client to look up, so use `get_many` for several.
+        Each call is padded to the round's `expected_lookups`, so `get_many` is cheaper for several keys.
         """
         return self.get_many(round, [key], value_type)[0]
 
@@ -133,18 +146,18 @@ class Client(Connection):
         exactly: int | None = None,
         mode: Mode = "auto",
     ) -> list[Any]:
-        """Looks up keys without any node learning which.
+        """Looks up keys in a round, without any node learning which keys they are.
 
-        The result has a value for each key, `None` if it was not published.
+        Returns a list with the value of each key, or `None` for a key that was not published.
 
         Args:
             round: The round, or its id.
-            keys: The keys.
-            value_type: What values are: `bytes`, `str`, `int` or `float`. It is needed unless the round records it.
-            exactly: Makes this many lookups, whatever the number of keys, so that nodes do not learn that either. Use
-                the same number in all workers, at least as large as the longest list.
-            mode: `pir` for private queries, `download` for the whole masked encoding, `auto` for what takes fewer
-                bytes.
+            keys: The keys to look up.
+            value_type: The type of the values: `bytes`, `str`, `int` or `float`. Required unless the round records it.
+            exactly: Pads the call to this many lookups, so that nodes do not learn the number of keys either. Use the
+                same number in all workers, and make it at least as large as any worker's number of keys.
+            mode: `pir` sends private queries, `download` fetches the whole masked encoding, and `auto` chooses
+                whichever transfers fewer bytes.
 
         >>> with connect() as client:
         ...     names = client.start_round("names-1", RoundSpec(workers=1))
@@ -165,9 +178,9 @@ class Client(Connection):
         exactly: int | None = None,
         mode: Mode = "auto",
     ) -> Array:
-        """Looks up an array of keys. The result has its shape, and is masked where a key was not published.
+        """Looks up an array of keys, and returns an array of the same shape in which absent keys are masked.
 
-        Without `dtype`, values have the type that the round records, or else are read as floats.
+        Without `dtype`, the values have the type that the round records. If it records none, they are read as floats.
 
         >>> import numpy as np
         >>> with connect() as client:
@@ -185,11 +198,11 @@ class Client(Connection):
         return _values.masked(self._with_warnings(result_shown(call, progress, "looking up")), keys, dtype)
 
     def get_round(self, round: Round | str) -> Round:
-        """Describes a round as it is now."""
+        """Returns the current state of a round."""
         return result(self._native.get_round(round))
 
     def list_rounds(self) -> list[Round]:
-        """Describes all rounds, oldest first."""
+        """Returns all rounds, oldest first."""
         return result(self._native.list_rounds())
 
     def series(
@@ -201,19 +214,20 @@ class Client(Connection):
         deadline: float | None = None,
         refresh: float | None = None,
     ) -> Series:
-        """Returns the series with this name: a list that is replaced while clients read it. No node is asked.
+        """Returns the series with this name, for publishing a list or checking keys. This call sends no request.
 
         Args:
             name: The name of the series.
-            public_key: The publisher's public key, or several while it changes its key. Lookups then accept only a
-                list that was signed for this series and has not expired. `None` or an empty key is an error, so that
-                an unset variable cannot turn verification off.
-            mode: How lookups read: `pir` for private queries, `download` for the whole list, or `auto`, which queries
-                until a download would have taken fewer bytes.
-            deadline: Seconds after which a whole lookup raises `TimedOutError`. Its download goes on, and serves the
-                next lookup.
-            refresh: Keeps a downloaded copy, and looks for a new list after this many seconds, until the client is
-                closed. The first lookup waits for the download; later ones send nothing. Forked processes inherit it.
+            public_key: The publisher's public key, or several keys during a key rotation. Lookups then accept only a
+                list that was signed for this series and has not expired. `None` or an empty key is an error, so that an
+                unset variable cannot turn verification off.
+            mode: How lookups read the list. `pir` sends private queries, and `download` fetches the whole list. `auto`
+                sends queries until a download would have transferred fewer bytes.
+            deadline: The time limit of a whole lookup, in seconds, after which it raises `TimedOutError`. A download
+                that has already begun continues in the background, and the next lookup uses it.
+            refresh: If set, the client keeps a downloaded copy of the list, and polls for a new list at this interval
+                in seconds until the client is closed. The first lookup waits for the download, and later lookups send
+                no requests. Forked processes inherit the copy.
         """
         return Series(self, name, public_keys(public_key), mode, deadline, refresh)
 
@@ -222,7 +236,7 @@ class Client(Connection):
         return result(self._native.list_series())
 
     def seal_round(self, round: Round | str) -> Round:
-        """Closes an open round now, with what was published so far."""
+        """Seals an open round with the pairs that have been published so far, without waiting for more workers."""
         return result(self._native.seal_round(round))
 
     def delete_round(self, round: Round | str) -> None:

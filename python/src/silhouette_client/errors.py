@@ -1,25 +1,25 @@
-"""What goes wrong in calls.
+"""The exceptions and warnings of the client.
 
-A call that fails raises a `SilhouetteError`. Its `reason` is stable, so programs can branch on it; the message may
-change. docs/reference/errors.md in Silhouette's repository lists the reasons. Wrong arguments and files raise
+A call that fails raises a `SilhouetteError`. Its `reason` is stable, so programs can branch on it, whereas the message
+may change. docs/reference/errors.md in Silhouette's repository lists the reasons. Wrong arguments and files raise
 Python's own exceptions, such as `TypeError`, `ValueError` and `OSError`.
 
-Every call about a round can be repeated safely, and so can `Series.publish_hashed`. A repeated `Series.publish` deletes
-the list that `rollback` would restore, so first look at `Series.rounds` to see whether the call took effect.
+It is safe to retry any call on a round, and `Series.publish_hashed`. Repeating `Series.publish` deletes the rollback
+list, so first look at `Series.rounds` to see whether the call took effect.
 """
 
 
 class SilhouetteError(Exception):
-    """A call failed."""
+    """The base class of the errors that a failed call raises."""
 
     reason: str = ""
-    """Why, in upper snake case, such as `ROUND_NOT_FOUND`."""
+    """A stable error code, such as `ROUND_NOT_FOUND`."""
 
     is_retryable: bool = False
     """Whether the same call may succeed later."""
 
     request_id: str | None = None
-    """The call's id in the logs of the nodes; `None` if no node was asked."""
+    """The call's id in the nodes' logs, or `None` if no request was sent."""
 
 
 class RefusedError(SilhouetteError):
@@ -35,7 +35,7 @@ class RefusedError(SilhouetteError):
     """
 
     retry_after: float | None = None
-    """Seconds that the node asks to wait before the call is repeated."""
+    """The number of seconds that the node asks you to wait before you retry."""
 
     key: bytes | None = None
     """The published key that caused the refusal, if any."""
@@ -46,23 +46,26 @@ class UnreachableError(SilhouetteError, ConnectionError):
 
 
 class TimedOutError(SilhouetteError, TimeoutError):
-    """The call did not end within its timeout."""
+    """The call did not finish within its timeout or deadline."""
 
 
 class OutcomeUnknownError(SilhouetteError):
     """A change may or may not have been made.
 
-    Repeat a call about a round: that settles what happened. With a series, look at `Series.rounds` first, since a
-    repeated `publish` makes another list, and deletes the one that `rollback` would restore.
+    For a round, repeat the call, which settles the outcome. For a series, look at `Series.rounds` first, because
+    repeating `publish` creates another list and deletes the rollback list.
     """
 
 
 class InconsistentError(SilhouetteError):
-    """Nodes sent data that contradict the protocol, their digest or each other. Look at the nodes' logs."""
+    """A node's data violate the protocol, do not match their digest, or differ from another node's data.
+
+    Look at the nodes' logs.
+    """
 
 
 class RoundFailedError(SilhouetteError):
-    """The round ended without values that can be looked up. Start a new one."""
+    """The round has failed, so it has no values to look up. Start a new round."""
 
 
 class RoundGoneError(SilhouetteError):
@@ -70,11 +73,14 @@ class RoundGoneError(SilhouetteError):
 
 
 class InvalidArgumentError(SilhouetteError, ValueError):
-    """An argument is invalid; no node was asked."""
+    """An argument is invalid. No request was sent."""
 
 
 class InvalidKeyError(SilhouetteError, ValueError):
-    """A key is not of the hashed list's kind, such as a text that is not a host name. It is never "not listed"."""
+    """A key is not of the kind that the hashed list holds, such as a string that is not a host name.
+
+    Treat this error as "unknown", and never as "not listed".
+    """
 
 
 class ListNotSignedError(SilhouetteError):
@@ -86,12 +92,15 @@ class ListExpiredError(SilhouetteError):
 
 
 class ListTooShortError(SilhouetteError):
-    """A list is empty or has shrunk, as after a failed download. The previous list stays; see `min_keys`."""
+    """The new list is empty or has shrunk, as it would after a failed download.
+
+    The previous list stays in service. To set your own minimum, publish with `min_keys`.
+    """
 
 
 class SilhouetteWarning(UserWarning):
-    """A call succeeded, but something about it needs attention. A client gives each warning once."""
+    """A call succeeded, but something about it needs attention. A client issues each warning once."""
 
 
 class PossiblyOldWarning(SilhouetteWarning):
-    """A verdict comes from a list that may be out of date. `check` and `get_many` mark each such result instead."""
+    """A verdict comes from a list that may be stale. `check` and `get_many` set `possibly_old` instead of warning."""

@@ -1,4 +1,4 @@
-"""Hashed lists: what they are made from, what signs them, and what their publication reports."""
+"""The sources, signing keys, options and results for publishing hashed lists."""
 
 import os
 import threading
@@ -19,10 +19,10 @@ from .rounds import Round
 FilePath: TypeAlias = str | os.PathLike[str]
 
 Entries: TypeAlias = FilePath | IO[Any] | Mapping[Any, Any] | Iterable[Key] | Iterable[tuple[Key, Value]]
-"""The path of a list file, an open one, a dictionary, keys, or pairs of a key and a value."""
+"""A list file (a path or an open file), a dictionary, an iterable of keys, or `(key, value)` tuples."""
 
 Column: TypeAlias = str | int
-"""The title of a column, or its number from 1."""
+"""A column name, or a column number that counts from 1."""
 
 BLOCK_BYTES = 1 << 20
 """How much of a file is in memory at a time."""
@@ -38,15 +38,19 @@ class Source:
     """One of several sources or allowlists of a hashed list. Each is read and checked on its own."""
 
     entries: Entries
+    """A list file (a path or an open file), a dictionary, an iterable of keys, or `(key, value)` tuples."""
 
     column: Column | tuple[Column, Column] | None = field(default=None, kw_only=True)
-    """If it is a table, the column of the keys, or those of the keys and the values."""
+    """For a table, the key column, or a tuple of the key column and the value column."""
 
     name: str | None = field(default=None, kw_only=True)
-    """Identifies it in messages, and from one publication to the next. By default, its path or else its position."""
+    """Identifies the source in messages, and across publications. The default is its path, or else its position."""
 
     downloaded: bool = field(default=False, kw_only=True)
-    """Whether an allowlist is a download, which gets a warning if it is empty. An HTTP response counts as one."""
+    """Marks an allowlist as downloaded, so that it causes a warning if it is empty.
+
+    An HTTP response always counts as downloaded.
+    """
 
 
 Sources: TypeAlias = Entries | Source | Sequence[Source | os.PathLike[str]]
@@ -54,7 +58,7 @@ Sources: TypeAlias = Entries | Source | Sequence[Source | os.PathLike[str]]
 
 
 class SigningKey:
-    """A publisher's private Ed25519 key. Its files are those of `silhouettectl series keygen` and OpenSSL.
+    """A publisher's private Ed25519 key. Key files are compatible with `silhouettectl series keygen` and OpenSSL.
 
     >>> key = SigningKey.generate()
     >>> key.save("blocklist.key")
@@ -68,7 +72,7 @@ class SigningKey:
 
     @classmethod
     def generate(cls) -> Self:
-        """Makes a new key."""
+        """Generates a new key."""
         return cls(_native.SigningKey.generate().to_pem())
 
     @classmethod
@@ -92,7 +96,7 @@ class SigningKey:
 
     @property
     def public_key(self) -> str:
-        """What readers pass to `Client.series`: 64 hexadecimal digits."""
+        """The public key, as 64 hexadecimal digits. Readers pass it to `Client.series`."""
         return self._native.public_key
 
     def __repr__(self) -> str:
@@ -100,50 +104,55 @@ class SigningKey:
 
 
 class HashedListOptions(TypedDict, total=False):
-    """How a hashed list is read and published."""
+    """The keyword arguments of `Series.publish_hashed`."""
 
     column: Column | tuple[Column, Column]
-    """In a file that is a table, the column of the keys, or those of the keys and the values."""
+    """If the file is a table, the key column, or a tuple of the key column and the value column."""
 
     allow: Sources
-    """Keys that must not be listed, in the same forms as the entries. A domain frees only itself."""
+    """An allowlist of keys that must not be listed, such as a feed's false positives.
+
+    It takes the same forms as the entries. A domain exempts only itself, and not its subdomains.
+    """
 
     value_type: type[Value]
-    """Converts numbers, and the values of a file, which are otherwise `str`."""
+    """The type to convert numbers and a file's values to. By default, a file's values are `str`."""
 
     sign_with: SigningKey | FilePath
-    """The key that signs the list, or its file. `None` is an error, so that no list is unsigned by accident."""
+    """The signing key, or the path of its file. `None` is an error, so that no list is unsigned by accident."""
 
     public_key: str
-    """The key that readers have. Any other signing key is refused, before the entries are read."""
+    """The public key that readers have. A signing key that does not match is refused before the entries are read."""
 
     baseline: _native.Baseline
-    """From `Series.baseline`. By default, it is taken when the call begins."""
+    """The result of `Series.baseline`. By default, the baseline is the list in service when the call begins."""
 
     valid_for: float
-    """Seconds after which readers refuse the signature; by default, seven days."""
+    """The number of seconds until the signature expires and readers refuse it. The default is seven days."""
 
     min_keys: int
-    """Refuses a list with fewer entries. By default, a list is refused if it looks like a failed download."""
+    """The minimum number of entries. Without it, a list is refused if it looks like a failed download."""
 
     fingerprint_bytes: int
-    """From 5 to 16; by default, 10. Fewer save memory and time, but more unlisted keys are found by mistake.
+    """The length of each fingerprint, from 5 to 16 bytes. The default is 10.
 
-    A list with exceptions within its entries gets at least 10, with a warning.
+    Shorter fingerprints save memory and time, but cause more false positives. If an exception exempts part of an entry,
+    such as one subdomain, a length below 10 is raised to 10, with a warning.
     """
 
     retention: float
-    """Seconds after which the nodes delete the list; by default, they never do."""
+    """The number of seconds after which the nodes delete the list. By default, there is no such limit."""
 
 
 @dataclass(frozen=True, slots=True)
 class Tally:
-    """How often something occurred."""
+    """A count of entries or lines, with an example."""
 
     count: int
+    """The number of occurrences."""
 
     example: str | None
-    """The first occurrence, as text for people."""
+    """The first occurrence, as human-readable text."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -151,22 +160,22 @@ class PublishedList:
     """The result of `Series.publish_hashed`."""
 
     round: Round
-    """The list that readers now get. Its `hashed` has the number of parts, the rate of false hits and the signature."""
+    """The list that readers now get. `round.hashed` has its number of parts, false positive rate and signature."""
 
     entries: int
-    """Number of entries that were published: without repeated and covered ones."""
+    """The number of entries that were published, not counting duplicates and covered entries."""
 
     read: Tally
-    """The entries that were given."""
+    """The entries that were read from the sources."""
 
     skipped: Tally
-    """Lines of a file that gave no entry, apart from comments; or other domains of one label."""
+    """Lines of a file that gave no entry, apart from comments. For other sources, domains with only one label."""
 
     covered: Tally
-    """Domains and URLs that were dropped, since they lie below another entry."""
+    """Domains and URLs that were dropped because another entry, such as a parent domain, already covers them."""
 
     freed: Tally = Tally(0, None)
-    """Entries that were dropped, since an exception or the allowlist frees them."""
+    """Entries that were dropped because an exception or the allowlist exempts them."""
 
     summary: str = field(repr=False)
     """These numbers and examples, as `silhouettectl series publish` prints them."""
@@ -192,7 +201,7 @@ def read_entries(
             yield (reading := _read_file(draft, source, progress))
             draft = reading.result()
         elif source.column is not None:
-            raise TypeError("column selects from a file; of a table in memory, pass the column itself")
+            raise TypeError("column applies only to files; for a table in memory, pass the column itself")
         else:
             draft = draft.collect(_items(cast(Iterable[Any], source.entries)))
     yield draft.finish(progress)
@@ -252,7 +261,7 @@ def _items(entries: Iterable[Any]) -> Iterable[Any]:
     if isinstance(entries, Mapping):
         return entries.items()
     if isinstance(entries, bytes | bytearray):
-        raise TypeError("entries are not bytes; for the content of a file, pass io.BytesIO(content)")
+        raise TypeError("entries cannot be bytes; for the content of a file, pass io.BytesIO(content)")
     _values.refuse_table(entries)
     index_type = getattr(getattr(entries, "index", None), "dtype", None)
     if index_type is not None and index_type.kind not in "iu":

@@ -1,4 +1,4 @@
-"""A node on this machine, to try things with."""
+"""A temporary local node, for experiments and tests."""
 
 import os
 import shutil
@@ -20,9 +20,10 @@ PROGRAM = "silhouette-server"
 
 
 class LocalNode:
-    """Runs `silhouette-server --dev` on free ports of this machine, until it is closed or Python ends or is killed.
+    """A temporary node for experiments and tests, which runs `silhouette-server --dev` on free local ports.
 
-    Its rounds are deleted with it. The program must be beside Python's, or on the `PATH`; see docs/guides/python.md.
+    The node stops and its data are deleted when you close it, or when Python exits or is killed. `silhouette-server`
+    must be in the same directory as the Python interpreter, or on the `PATH`. See docs/guides/python.md.
 
     >>> from silhouette_client import LocalNode, connect
     >>> with LocalNode() as node, connect(node.endpoint) as client:

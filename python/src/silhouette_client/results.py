@@ -1,4 +1,4 @@
-"""What lookups in a series return."""
+"""The results of checks and lookups in a series."""
 
 from dataclasses import dataclass, field, fields
 from datetime import datetime
@@ -23,10 +23,10 @@ class Listed(_NotABoolean):
     verdict: ClassVar[Literal["listed"]] = "listed"
 
     match: str | bytes
-    """The entry, such as a parent domain; `bytes` unless it is UTF-8."""
+    """The entry that matched, such as a parent domain. It is a `str` if it is valid UTF-8, and otherwise `bytes`."""
 
     value: Any
-    """The entry's value; empty if it has none."""
+    """The entry's value, which is empty if the entry has none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +38,7 @@ class Unlisted(_NotABoolean):
 
 @dataclass(frozen=True, slots=True)
 class Invalid(_NotABoolean):
-    """The list cannot answer for this key. What the key was meant to name may well be listed."""
+    """The key is not valid for this list. Treat it as "unknown", since the intended key may be listed."""
 
     verdict: ClassVar[Literal["invalid"]] = "invalid"
 
@@ -47,7 +47,7 @@ class Invalid(_NotABoolean):
 
 
 KeyResult: TypeAlias = Listed | Unlisted | Invalid
-"""The result for one key. It is neither true nor false: compare its `verdict`, or use `match`."""
+"""The result for one key. It cannot be used as a boolean: compare its `verdict`, or use a `match` statement."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -61,13 +61,13 @@ class CheckedKeys(_NotABoolean):
     """A result for each key, in the order of the keys."""
 
     possibly_old: bool
-    """Whether no server could confirm that this is the current list."""
+    """Whether the list may be stale, because no server could confirm that it is the current one."""
 
     verified: bool
     """Whether the list is signed with one of the public keys that were given to `Client.series`."""
 
     signed_at: datetime | None = field(repr=False)
-    """When the list was signed, if it was. Unless it is verified, anyone may have signed it."""
+    """When the list was signed, or `None` if it is unsigned. Unless `verified` is true, anyone may have signed it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,19 +78,22 @@ class SeriesValues:
     """The list that was read, such as `blocklist/7`."""
 
     values: list[Any]
-    """A value for each key; `None` if the key is not in the list."""
+    """The value of each key, or `None` for a key that is not listed."""
 
     possibly_old: bool = False
-    """Whether no server could confirm that this is the current list."""
+    """Whether the list may be stale, because no server could confirm that it is the current one."""
 
     matched: list[str | bytes | None] | None = None
-    """In a hashed list, the entry that each key has matched, such as a parent domain; `bytes` unless it is UTF-8."""
+    """For a hashed list, the entry that each key matched, such as a parent domain.
+
+    An entry is a `str` if it is valid UTF-8, and otherwise `bytes`.
+    """
 
     verified: bool = False
     """Whether the list is signed with one of the public keys that were given to `Client.series`."""
 
     signed_at: datetime | None = field(default=None, repr=False)
-    """When the list was signed, if it was. Unless it is verified, anyone may have signed it."""
+    """When the list was signed, or `None` if it is unsigned. Unless `verified` is true, anyone may have signed it."""
 
     def __repr__(self) -> str:
         shown = [each.name for each in fields(self) if each.repr and getattr(self, each.name) is not each.default]

@@ -14,16 +14,18 @@ Phase = Literal["open", "sealed", "ready", "failed", "expired", "unknown"]
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class RoundSpec:
-    """What a round is started with. Every worker gives the same.
+    """The options of a round, for `Client.start_round`. Every worker must pass the same options.
 
-    >>> RoundSpec(workers=8, fixed_value_bytes=8, expected_lookups=40).max_pairs
+    >>> spec = RoundSpec(workers=8, value_type=int, expected_lookups=40)
+    >>> spec.fixed_value_bytes
+    8
     """
 
     workers: int | tuple[str, ...] | list[str]
     """The workers that must publish: a number, or their names."""
 
     max_pairs: int | None = None
-    """Maximum number of pairs. It decides what memory nodes reserve, and hides how many pairs there are."""
+    """The maximum number of pairs. It determines how much memory the nodes reserve, and hides the actual number."""
 
     max_value_bytes: int = 64
     """Maximum length of a value."""
@@ -35,25 +37,28 @@ class RoundSpec:
     """What happens if two workers publish the same key: the later publication is refused, or one value is kept."""
 
     deadline: float | None = None
-    """Seconds after which the round ends although workers are missing."""
+    """The number of seconds after which the round stops waiting for missing workers."""
 
     on_deadline: Literal["fail", "seal"] = "fail"
-    """What happens then: the round fails, or what was published can be looked up."""
+    """What happens at the deadline: the round fails, or it is sealed with the pairs that were published by then."""
 
     retention: float | None = None
-    """Seconds for which values can be looked up; the cluster's setting, normally a day, unless given.
+    """The number of seconds for which values can be looked up.
 
-    With `math.inf`, the round never expires.
+    The default is the cluster's setting, normally a day. With `math.inf`, the round never expires.
     """
 
     expected_lookups: int = 6
-    """How many keys a client looks up at a time. Lookups are padded to a multiple of it."""
+    """How many keys a client looks up at a time. Lookups are padded to a multiple of this number."""
 
     downloads: Literal["allowed", "forbidden"] = "allowed"
     """Whether clients may download the whole masked encoding, where that takes fewer bytes than private queries."""
 
     absent_keys: Literal["reported", "undefined"] = "reported"
-    """With `undefined`, a key that nobody published gives an arbitrary value, and short values take far fewer bytes."""
+    """Whether lookups detect keys that nobody published.
+
+    With `undefined`, such a key gives an arbitrary value, but short values take far fewer bytes.
+    """
 
     value_type: type[Value] | TypeName | npt.DTypeLike | None = None
     """The type of the values, such as `int`, so that lookups need not name it. It needs cluster version 4."""
@@ -62,10 +67,16 @@ class RoundSpec:
     """Maximum length of a key. With short keys, nodes reserve less memory. It needs cluster version 4."""
 
     small_hint: bool = False
-    """For clients that look up few keys: a first lookup transfers about a tenth as much. It needs cluster version 5."""
+    """Whether to use a small hint, which suits clients that look up only a few keys.
+
+    A client's first lookup then transfers about a tenth as much data. This needs cluster version 5.
+    """
 
     plain: bool = False
-    """For workers that download everything: much faster, but readers see all keys. It needs cluster version 5."""
+    """Whether to make a plain round, which suits workers that download everything.
+
+    A plain round is much faster, but its readers see all keys. This needs cluster version 5.
+    """
 
     def __post_init__(self) -> None:
         if self.value_type is not None:
@@ -77,83 +88,83 @@ class RoundSpec:
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class HashedList:
-    """What a hashed list says about itself. It comes from the publisher only if a lookup has verified it."""
+    """The public description of a hashed list. Unless a lookup has verified the list, a server could have forged it."""
 
     keys: KeyKind
-    """The kind of its keys."""
+    """The kind of key that the list holds."""
 
     entries: int
-    """Number of its entries, rounded up, and at least 1,024."""
+    """The number of entries, rounded up. It is always at least 1,024."""
 
     parts: int
-    """Number of rounds that hold it. A lookup queries each of them."""
+    """The number of rounds that hold the list. A lookup queries each of them."""
 
     fingerprint_bytes: int
     """Length of the fingerprint that stands for each key."""
 
     false_hits_one_in: int
-    """At most one in this many lookups finds a key that is not listed."""
+    """The false positive rate: at most one in this many lookups reports an unlisted key as listed."""
 
     signer: str | None = None
-    """The public key that has signed it; `None` if it is not signed."""
+    """The signer's public key, or `None` if the list is unsigned."""
 
     signed_at: datetime | None = None
-    """When it was signed, by the publisher's clock."""
+    """When the list was signed, by the publisher's clock."""
 
     expires_at: datetime | None = None
-    """The time from which readers with a public key refuse it."""
+    """When the signature expires. From then on, readers with a public key refuse the list."""
 
     changed_at: datetime | None = None
-    """When the entries of its series last changed; `None` if Silhouette 0.5 has published it."""
+    """When the entries of the series last changed, or `None` if the list was published by Silhouette 0.5."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Round:
-    """A round, as it was when a node answered."""
+    """The state of a round at the time when a node answered."""
 
     id: str
-    """The id that its workers gave it."""
+    """The name with which the round was started."""
 
     uid: str
-    """Tells it apart from earlier rounds with the same id."""
+    """A unique identifier, which distinguishes the round from earlier rounds with the same id."""
 
     phase: Phase
-    """Workers publish while it is `open`, and look values up while it is `ready`."""
+    """Workers publish while the phase is `open`, and look values up while it is `ready`."""
 
     workers_published: int
     """Number of workers that have published."""
 
     workers_expected: int
-    """Number of workers that it waits for."""
+    """Number of workers that the round waits for."""
 
     workers: tuple[str, ...]
-    """Names of those that have published; empty once the round is ready."""
+    """The names of the workers that have published. The tuple is empty once the round is ready."""
 
     failure: str | None
-    """Why it failed, if it did."""
+    """Why the round failed, or `None` if it has not failed."""
 
     capacity: int | None
-    """Number of pairs that there is room for, once it is sealed."""
+    """The number of pairs that the round has room for. It is known once the round is sealed."""
 
     age: float
-    """Seconds since it was started, by the cluster's clock."""
+    """Seconds since the round was started, by the cluster's clock."""
 
     spec: RoundSpec = field(repr=False)
-    """What it was started with, with defaults filled in."""
+    """The options with which the round was started, with defaults filled in."""
 
     hashed: HashedList | None = field(default=None, repr=False)
-    """Its description as a hashed list, once it has been published as one."""
+    """The description of the list, once the round has been published as a hashed list."""
 
     parts: tuple[str, ...] = field(default=(), repr=False)
-    """If it is a hashed list in several parts, the uids of the rounds that hold the others."""
+    """For the last part of a large hashed list, the uids of the rounds that hold the other parts."""
 
     is_part: bool = field(default=False, repr=False)
-    """Whether it is one of those other rounds. Deleting it deletes the whole list."""
+    """Whether the round is a part of a large list, other than the last. Deleting it deletes the whole list."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Published:
-    """The result of a publication."""
+    """The result of `Client.publish` or `Client.publish_array`."""
 
     pairs: int
     """Number of pairs."""
@@ -162,7 +173,7 @@ class Published:
     """Whether the worker had published exactly these pairs before."""
 
     unchecked: bool
-    """Whether it had published before, and the content can no longer be compared. The first publication counts."""
+    """Whether the worker had already published pairs that can no longer be compared. The round keeps those pairs."""
 
 
 def warn_if_unchecked(published: Published) -> Published:

@@ -45,25 +45,28 @@ def public_keys(given: PublicKeys | None) -> tuple[str, ...] | None:
 
 
 class ListOptions(TypedDict, total=False):
-    """How a list is published."""
+    """The keyword arguments of `Series.publish` and `Series.publish_keys`, which publish unhashed lists."""
 
     retention: float
-    """Seconds after which the list expires; by default, it never does."""
+    """The number of seconds after which the list expires. By default, it never expires."""
 
     small_hint: bool
-    """`False` suits readers of hundreds of keys, and clusters of version 4."""
+    """`True` by default. Pass `False` if readers look up hundreds of keys, or if the cluster has version 4."""
 
     allow_empty: bool
-    """An empty list is refused by default, since it usually means that an export has failed."""
+    """Whether to accept an empty list. By default it is refused, since it usually means that an export has failed."""
 
     downloaded: bool
-    """Whether the pairs come from a feed. An HTML page is then refused, as are three pairs in place of a hundred."""
+    """Whether the pairs come from a feed, and should be refused if they look like a failed download.
+
+    That applies to an HTML page, and to three pairs or fewer that would replace a hundred or more.
+    """
 
     min_keys: int
-    """Refuses a list with fewer pairs. This replaces the rule of `downloaded`."""
+    """The minimum number of pairs. A shorter list is refused. This replaces the size check of `downloaded`."""
 
     baseline: Baseline
-    """From `Series.baseline`."""
+    """The result of `Series.baseline`. Publishing fails if another list has gone into service since then."""
 
 
 def _published_list(published: "_native._PublishedList") -> PublishedList:
@@ -103,7 +106,7 @@ class _SeriesCalls:
         self, keys: Iterable[Key], value_type: type[Value] | None, exactly: int | None, mode: Mode | None
     ) -> "Future[_native._CheckedKeys]":
         if isinstance(keys, str | bytes | bytearray | memoryview):
-            raise TypeError("keys are a list; for one key, write check([key])")
+            raise TypeError("keys are passed as a list; for one key, write check([key])")
         _values.refuse_table(keys)
         # JSON and e-mails can give a text with a lone surrogate, which must not fail the other keys.
         encoded = (key.encode(errors="surrogatepass") if isinstance(key, str) else key for key in keys)
@@ -156,7 +159,7 @@ def _without_bare_keys(pairs: Iterable[tuple[Any, Any]]) -> Iterable[tuple[Any, 
 
 def _with_empty_values(keys: Iterable[Key]) -> Pairs:
     if isinstance(keys, str | bytes):
-        raise TypeError("keys are a list, not one text")
+        raise TypeError("keys are passed as a list, not one text string")
     _values.refuse_table(keys)
     given = _lines(keys) if hasattr(keys, "readline") else list(keys)
     if any(isinstance(key, str) and key.endswith("\n") for key in given):
@@ -171,7 +174,9 @@ def _lines(file: Iterable[Any]) -> list[Key]:
 
 
 class Series(_SeriesCalls):
-    """A list that is replaced as a whole while clients read it; made by `Client.series`.
+    """A named list that its publisher replaces as a whole while clients read it. Get one from `Client.series`.
+
+    The publisher signs and uploads each list with `publish_hashed`. Readers pass the public key, and call `check`:
 
     >>> from silhouette_client import SigningKey, connect
     >>> key = SigningKey.generate()
@@ -184,52 +189,58 @@ class Series(_SeriesCalls):
     """
 
     def publish(self, pairs: Pairs, *, value_type: type[Value] | None = None, **options: Unpack[ListOptions]) -> Round:
-        """Publishes the next list, waits until it is ready, and deletes all but the newest two.
+        """Publishes an unhashed list, waits until it is ready, and deletes all but the newest two lists.
 
-        Repeated pairs count once. If the call fails during the upload, readers keep the previous list. A list that
-        exceeds the cluster's limits is refused before that, with the command that raises them.
+        An unhashed list cannot be signed, and its keys match byte for byte. For a blocklist, use `publish_hashed`.
+
+        Duplicate pairs count once. If the call fails during the upload, readers keep the previous list. A list that
+        exceeds the cluster's limits is refused before the upload, and the error shows the command that raises them.
 
         Args:
-            pairs: A dictionary, a `pandas.Series`, or pairs of a key and a value.
-            value_type: Converts numbers: with `float`, the value 3 is published as 3.0.
+            pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples.
+            value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
             **options: `retention` in seconds, `small_hint`, `allow_empty`, `downloaded`, `min_keys` and `baseline`.
+                `ListOptions` describes them.
         """
         progress = Progress()
         call = self._publish(pairs, value_type, options, progress)
         return self.client._with_warnings(result_shown(call, progress, "publishing"))
 
     def publish_keys(self, keys: Iterable[Key], **options: Unpack[ListOptions]) -> Round:
-        """Publishes keys without values, or the lines of an open file, as the next list. Otherwise like `publish`.
+        """Like `publish`, but makes the unhashed list from keys without values, or from the lines of an open file.
 
         Readers must spell each key exactly. For domains, hashes and downloaded lists, use `publish_hashed`.
         """
         return self.publish(_with_empty_values(keys), **options)
 
     def publish_hashed(self, entries: Sources, *, keys: KeyKind, **options: Unpack[HashedListOptions]) -> PublishedList:
-        """Publishes the next list as a hashed one, whose keys match however they are typed, and which can be signed.
+        """Publishes a hashed list, which can be signed, and which matches the different spellings of a key.
 
-        A series is hashed from its first list, or never. If the call fails, readers keep the previous list. Whatever
-        is doubtful about the entries gives a `SilhouetteWarning` before the upload.
+        A series cannot mix hashed and unhashed lists. If the call fails, readers keep the previous list. Doubtful
+        entries cause a `SilhouetteWarning` before the upload.
 
-        The entries are read once, as a stream. The hashes of more than some millions go to temporary files in `TMPDIR`,
-        and a list that is too large for one round is published in parts.
+        The entries are read once, as a stream. If there are more than a few million, their hashes go to temporary files
+        in `TMPDIR`. A list that is too large for one round is published in parts.
 
         Args:
-            entries: A file, as a path or open: a hosts file, Adblock rules, a table, or another form of
-                docs/guides/list-files.md. Or keys, such as a column of a data frame; tuples of a key and a value; or
-                a dictionary. Or a list of several `Source`s; if one of them fails, nothing is published.
-            keys: `domain` for names with all names below them, `host` for exact names and IP addresses, `url` for
-                pages and sites, `ip` for ranges of addresses, `hex` for hashes, or `text` for keys that match byte
-                for byte.
-            **options: `allow`; `column` and `value_type`; `sign_with`, `public_key`, and `valid_for` in seconds;
-                `min_keys`; `baseline`; `fingerprint_bytes`; `retention`.
+            entries: A path or an open file, such as a hosts file, Adblock rules or a table (see
+                docs/guides/list-files.md). You can also pass an iterable of keys, such as a column of a data frame,
+                `(key, value)` tuples, or a dictionary. To merge several sources, pass a list of `Source` objects. If
+                one of them fails, nothing is published.
+            keys: The kind of key: `domain` for domains with all their subdomains, `host` for exact host names and IP
+                addresses, `url` for pages and sites, `ip` for address ranges, `hex` for hashes, or `text` for keys that
+                match byte for byte.
+            **options: `sign_with`, `public_key` and `valid_for` (in seconds) control the signature, and `allow` takes
+                an allowlist. The other options are `column`, `value_type`, `min_keys`, `baseline`, `fingerprint_bytes`
+                and `retention`. `HashedListOptions` describes them all.
 
         Raises:
-            InvalidArgumentError: The file is not a list of this kind.
-            InvalidKeyError: A key is not of this kind. In a file, such lines are skipped with a warning.
+            InvalidArgumentError: The file is not a list of the kind that `keys` names.
+            InvalidKeyError: An entry is not of that kind. In a file, such lines are skipped with a warning instead.
             ListTooShortError: The list looks like a failed download, or has fewer entries than `min_keys`.
             ListNotSignedError: The list in service is signed, and this one would not be.
-            SilhouetteError: With the reason `WRONG_SIGNER`, `WRONG_CLOCK` or `LIST_REPLACED`.
+            SilhouetteError: The signing key does not match `public_key` (`WRONG_SIGNER`), this machine's clock
+                disagrees with the node's (`WRONG_CLOCK`), or another publisher came first (`LIST_REPLACED`).
             OSError: The file cannot be read, or the temporary files cannot be written.
 
         >>> from silhouette_client import SigningKey, connect
@@ -238,11 +249,11 @@ class Series(_SeriesCalls):
         ...     names = ["phishing.example", "login.phishing.example"]
         ...     published = client.series("phishing").publish_hashed(names, keys="domain", sign_with=key)
         ...     phishing = client.series("phishing", public_key=key.public_key)
-        ...     found = phishing.get_many(["https://WWW.Phishing.example/login", "harmless.example"])
+        ...     checked = phishing.check(["https://WWW.Phishing.example/login", "harmless.example"])
         >>> published.entries, published.covered.count
         (1, 1)
-        >>> found.matched, found.verified
-        (['phishing.example', None], True)
+        >>> [each.verdict for each in checked.results], checked.verified
+        (['listed', 'unlisted'], True)
         """
         _refuse_unknown(options, HashedListOptions)
         key, reading, progress = signing_key(options), Progress(), Progress()
@@ -255,11 +266,12 @@ class Series(_SeriesCalls):
         return _published_list(self.client._with_warnings(result_shown(call, progress, "publishing")))
 
     def get(self, key: Key, value_type: type[Value] | None = None) -> Any:
-        """Looks up one key in the newest list; `None` if it is not in there.
+        """Returns the value of one key in the newest list, or `None` if the key is not listed.
 
-        A key without a value gives `""`, which is false. To test whether a key is listed, write `key in series`.
+        A listed key without a value gives `""`, which Python treats as false. To test whether a key is listed, write
+        `key in series`.
 
-        If no server can confirm that the list is current, this gives a `PossiblyOldWarning`, once for each list.
+        If no server can confirm that the list is current, the call issues a `PossiblyOldWarning`, once per list.
         """
         return self._only_value(self.client._with_warnings(result(self._get_many([key], value_type))))
 
@@ -276,8 +288,8 @@ class Series(_SeriesCalls):
     ) -> SeriesValues:
         """Looks up keys in the newest list, as `Client.get_many` does in a round.
 
-        Nodes see how many keys there are, unless `exactly` hides that. A `mode` replaces that of the series. One
-        invalid key fails the whole call, so use `check` for keys that others have written.
+        The arguments are the same as for `check`. One invalid key fails the whole call, so use `check` for input that
+        other people have written.
 
         >>> from silhouette_client import connect
         >>> with connect() as client:
@@ -295,15 +307,25 @@ class Series(_SeriesCalls):
         exactly: int | None = None,
         mode: Mode | None = None,
     ) -> CheckedKeys:
-        """Gives each key its own result: `Listed`, `Unlisted` or `Invalid`. The arguments are those of `get_many`.
+        """Checks keys against the newest list, and gives each its own result: `Listed`, `Unlisted` or `Invalid`.
 
-        A key is invalid if it is not of the hashed list's kind, such as a URL in quotes or a hash of another length.
-        Servers cannot tell. Results are neither true nor false, so that an invalid key cannot pass for an unlisted one.
+        A key is invalid if it is not the kind of key that the hashed list holds, such as a URL in quotes or a hash of
+        the wrong length. Servers cannot tell that a key was invalid. Using a result as a boolean raises `TypeError`, so
+        that an invalid key cannot be mistaken for an unlisted one.
 
-        >>> from silhouette_client import connect
+        Args:
+            keys: The keys to check, such as URLs, domains, IP addresses or hashes.
+            value_type: The type of the values: `bytes`, `str`, `int` or `float`. The default is the type that the list
+                records, or else `bytes`.
+            exactly: Pads the call to this many lookups. Without it, servers see how many keys there are.
+            mode: Overrides the `mode` of `Client.series` for this call.
+
+        >>> from silhouette_client import SigningKey, connect
+        >>> key = SigningKey.generate()
         >>> with connect() as client:
-        ...     published = client.series("links").publish_hashed({"phishing.example": "fraud"}, keys="domain")
-        ...     checked = client.series("links").check(["https://www.phishing.example/", "news.example", "#top"])
+        ...     links = client.series("links", public_key=key.public_key)
+        ...     published = links.publish_hashed({"phishing.example": "fraud"}, keys="domain", sign_with=key)
+        ...     checked = links.check(["https://www.phishing.example/", "news.example", "#top"])
         >>> for each in checked.results:
         ...     print(each.verdict, each)
         listed Listed(match='phishing.example', value='fraud')
@@ -313,18 +335,22 @@ class Series(_SeriesCalls):
         return checked_keys(self.client._with_warnings(result(self._check(keys, value_type, exactly, mode))))
 
     def baseline(self) -> Baseline:
-        """Notes which list is in service. Call this before a download, and publish with `baseline=` and the result.
+        """Records which list is in service, so that a slow job cannot replace a newer list.
 
-        That fails with `LIST_REPLACED` if another list is in service by then, so a slow run cannot replace a newer one.
+        Call this before you download a feed, and pass the result as `baseline` when you publish. Publishing then fails
+        with `LIST_REPLACED` if another list has gone into service in the meantime.
         """
         return result(self._series.baseline())
 
     def rounds(self) -> list[Round]:
-        """Describes the rounds of the series, oldest first. A list in parts has a round for each."""
+        """Returns the rounds of the series, oldest first. A large list has one round for each of its parts."""
         return result(self._series.rounds())
 
     def rollback(self) -> Round:
-        """Deletes the newest list, and returns the spare one, which readers then get. It fails without one."""
+        """Deletes the newest list, and returns the rollback list, which readers get from then on.
+
+        The call fails if the series has no rollback list.
+        """
         return self.client._with_warnings(result(self._series.rollback()))
 
     def delete(self) -> None:
@@ -333,23 +359,38 @@ class Series(_SeriesCalls):
 
 
 class AsyncSeries(_SeriesCalls):
-    """A series whose calls are awaited; made by `AsyncClient.series`. Its methods are those of `Series`."""
+    """The asyncio version of `Series`. Get one from `AsyncClient.series`.
+
+    >>> import asyncio
+    >>> from silhouette_client import SigningKey, connect_async
+    >>> key = SigningKey.generate()
+    >>> async def main():
+    ...     async with connect_async() as client:
+    ...         shops = client.series("fake-shops", public_key=key.public_key)
+    ...         await shops.publish_hashed(["shop.example"], keys="domain", sign_with=key)
+    ...         checked = await shops.check(["https://shop.example/cart", "news.example"])
+    ...         print([each.verdict for each in checked.results])
+    >>> asyncio.run(main())
+    ['listed', 'unlisted']
+
+    The methods take the same arguments as those of `Series`. Instead of `key in series`, use `contains`.
+    """
 
     async def publish(
         self, pairs: Pairs, *, value_type: type[Value] | None = None, **options: Unpack[ListOptions]
     ) -> Round:
-        """Publishes the next list, waits until it is ready, and deletes all but the newest two."""
+        """Publishes an unhashed list, waits until it is ready, and deletes all but the newest two lists."""
         call = self._publish(pairs, value_type, options, Progress())
         return self.client._with_warnings(await asyncio.wrap_future(call))
 
     async def publish_keys(self, keys: Iterable[Key], **options: Unpack[ListOptions]) -> Round:
-        """Publishes keys without values as the next list."""
+        """Like `publish`, but makes the unhashed list from keys without values, or from the lines of an open file."""
         return await self.publish(_with_empty_values(keys), **options)
 
     async def publish_hashed(
         self, entries: Sources, *, keys: KeyKind, **options: Unpack[HashedListOptions]
     ) -> PublishedList:
-        """Publishes the next list as a hashed one, from a file, keys or pairs."""
+        """Publishes a hashed list, which can be signed, and which matches the different spellings of a key."""
         _refuse_unknown(options, HashedListOptions)
         key = signing_key(options)
         baseline = None if options.get("baseline") else self._series.baseline()
@@ -361,7 +402,7 @@ class AsyncSeries(_SeriesCalls):
         return _published_list(self.client._with_warnings(await asyncio.wrap_future(call)))
 
     async def get(self, key: Key, value_type: type[Value] | None = None) -> Any:
-        """Looks up one key in the newest list; `None` if it is not in there. To test for a key, use `contains`."""
+        """Returns the value of one key, or `None` if it is not listed. To test for a key, use `contains`."""
         call = self._get_many([key], value_type)
         return self._only_value(self.client._with_warnings(await asyncio.wrap_future(call)))
 
@@ -390,20 +431,20 @@ class AsyncSeries(_SeriesCalls):
         exactly: int | None = None,
         mode: Mode | None = None,
     ) -> CheckedKeys:
-        """Gives each key its own result: `Listed`, `Unlisted` or `Invalid`."""
+        """Checks keys against the newest list, and gives each its own result: `Listed`, `Unlisted` or `Invalid`."""
         call = self._check(keys, value_type, exactly, mode)
         return checked_keys(self.client._with_warnings(await asyncio.wrap_future(call)))
 
     async def baseline(self) -> Baseline:
-        """Notes which list is in service, before a download."""
+        """Records which list is in service, so that a slow job cannot replace a newer list."""
         return await asyncio.wrap_future(self._series.baseline())
 
     async def rounds(self) -> list[Round]:
-        """Describes the rounds of the series, oldest first."""
+        """Returns the rounds of the series, oldest first. A large list has one round for each of its parts."""
         return await asyncio.wrap_future(self._series.rounds())
 
     async def rollback(self) -> Round:
-        """Deletes the newest list, and returns the spare one, which readers then get."""
+        """Deletes the newest list, and returns the rollback list, which readers get from then on."""
         return self.client._with_warnings(await asyncio.wrap_future(self._series.rollback()))
 
     async def delete(self) -> None:

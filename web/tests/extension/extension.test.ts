@@ -55,7 +55,7 @@ before(async () => {
   await node.start("https://app.example");
   await proxy.start(node.webAddress, site("127.0.0.1/"));
   fields.url = proxy.url.replace("127.0.0.1", "lists.example");
-  fields.keys = `${await node.createKey("spare.key")}\n  ${await node.createKey("signing.key")}\n`;
+  fields.keys = `${await node.createKey("backup.key")}\n  ${await node.createKey("signing.key")}\n`;
   await node.publish("blocklist", [...ENTRIES, ...FILLER], "--keys=url", "--sign-with=signing.key");
   await node.publish("ranges", ["192.0.2.0/24"], "--keys=ip", "--sign-with=signing.key");
 });

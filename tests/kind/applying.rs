@@ -1,4 +1,4 @@
-//! The opening commands of docs/operating/kubernetes.md: from `kubectl apply` to a looked-up value, without Helm.
+//! The opening commands of docs/operating/kubernetes.md: from `kubectl apply` to a verified verdict, without Helm.
 
 use std::{fs, process::Command};
 
@@ -32,15 +32,15 @@ async fn kubectl_alone_installs_the_operator_and_a_cluster_that_answers_a_lookup
     let mut commands = opening_commands(&page);
     commands.retain(|line| !PREPARED.iter().any(|prepared| line.starts_with(prepared)));
     ensure!(!commands.iter().any(|line| line.contains("helm")), "the page needs Helm: {commands:?}");
-    let mut printed = String::new();
-    for line in commands {
-        let mut command = Command::new("sh");
-        command.args(["-c", line]).current_dir(root()).env("KUBECONFIG", &kubeconfig);
-        let result = output(command, "").await.with_context(|| format!("cannot run {line}"))?;
-        ensure!(result.status.success(), "{line}: {}: {}", result.status, String::from_utf8_lossy(&result.stderr));
-        printed = String::from_utf8(result.stdout)?;
+    // One shell runs them all, since they share a variable. It stops at the first failure, which its trace then names.
+    let mut shell = Command::new("sh");
+    shell.arg("-exc").arg(commands.join("\n")).current_dir(root()).env("KUBECONFIG", &kubeconfig);
+    let result = output(shell, "").await.context("cannot run the page's commands")?;
+    let (printed, trace) = (String::from_utf8(result.stdout)?, String::from_utf8_lossy(&result.stderr));
+    ensure!(result.status.success(), "the commands ended with {}:\n{printed}\n{trace}", result.status);
+    for expected in ["listed www.phishing.example matches phishing.example", "unlisted news.example", "exit code 8"] {
+        let is_printed = printed.lines().any(|line| line.split_whitespace().eq(expected.split(' ')));
+        ensure!(is_printed, "the commands did not print {expected:?}:\n{printed}\n{trace}");
     }
-    let has_the_value = printed.lines().any(|line| line.split_whitespace().eq(["vertex-17", "3"]));
-    ensure!(has_the_value, "the last command printed {printed:?}");
     sandbox.passed().await
 }

@@ -45,7 +45,7 @@ async fn apply_example(sandbox: &Sandbox, key: &SigningKey, fields: &[&str]) -> 
     sandbox.kubectl(&["apply", "--server-side", &file]).await.map(drop)
 }
 
-/// Adds a table whose URL is in a Secret, and frees a name of each source, all with one apply.
+/// Adds a table whose URL is in a Secret, and exempts a name of each source, all with one apply.
 async fn add_a_source_and_allow_entries(
     sandbox: &Sandbox,
     source: &ListSource,

@@ -1,9 +1,12 @@
 //! Specs that are accepted.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::{Map, Value, json};
 use silhouette_operator::api::SilhouetteCluster;
-use silhouette_tests::kubernetes::Namespace;
+use silhouette_tests::{
+    documentation::page::{Page, root},
+    kubernetes::Namespace,
+};
 
 use super::case::{FieldValidation, Keep, create, expect_accepted, expect_refused, resource, smallest, with_spec};
 
@@ -82,6 +85,20 @@ async fn valid_specs_are_accepted() -> Result<()> {
     for name in ["a", &"a".repeat(40), "a-1"] {
         expect_accepted(&namespace, name, &resource(&json!({ "metadata": { "name": name } }))).await?;
     }
+    namespace.passed();
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_cluster_in_the_readme_is_accepted_and_equals_the_minimal_example() -> Result<()> {
+    let blocks = Page::read(root().join("README.md"))?.blocks()?;
+    let block = blocks.iter().find(|block| block.lines.iter().any(|line| line == "kind: SilhouetteCluster"));
+    let shown: Value = serde_yaml::from_str(&block.context("the README shows no cluster")?.lines.join("\n"))?;
+    let example: Value = serde_yaml::from_str(include_str!("../../../deploy/examples/minimal.yaml"))?;
+    ensure!(shown == example, "the README shows {shown:#}, but its commands apply {example:#}");
+
+    let namespace = Namespace::new().await?;
+    expect_accepted(&namespace, "the README's cluster", &shown).await?;
     namespace.passed();
     Ok(())
 }

@@ -105,13 +105,13 @@ save() {
 create_keys() {
     local folder=$etc/keys/$1 key
     install -d -m 700 $etc/keys "$folder"
-    for key in "$folder"/{signing,spare}; do
+    for key in "$folder"/{signing,backup}; do
         # Readers may have a public key whose private half is offline.
         [ -e "$key.key" ] || [ -e "$key.pub" ] || silhouettectl -q series keygen "$key.key" >/dev/null
         save "$key.pub" silhouettectl series public-key "$key.key"
     done
-    [ -e "$folder/signing.key" ] || fail "$folder/signing.key is missing; put it back, or switch to the backup key, spare.key"
-    ! cmp --silent "$folder"/{signing,spare}.pub || fail "the backup key of $1 is now its signing key; delete $folder/spare.* to get a new backup key"
+    [ -e "$folder/signing.key" ] || fail "$folder/signing.key is missing; put it back, or switch to the backup key"
+    ! cmp --silent "$folder"/{signing,backup}.pub || fail "the backup key of $1 is now its signing key; delete $folder/backup.* to get a new backup key"
     save "$folder/token" silhouettectl -q token create --dir $etc/certs --role publisher --series "$1" --for $credential_life
 }
 
@@ -172,15 +172,15 @@ Give your readers this:
   Series:        $1
   Kind of keys:  $kind
   Public keys:   $(<"$keys/signing.pub")
-                 $(<"$keys/spare.pub")
+                 $(<"$keys/backup.pub")
   Downloads:     $downloads
 
   silhouettectl series check $1 $example --endpoints https://$host/ \\
     --public-key $(<"$keys/signing.pub") \\
-    --public-key $(<"$keys/spare.pub")
+    --public-key $(<"$keys/backup.pub")
 
 END
-    [ ! -e "$keys/spare.key" ] || say "move $keys/spare.key to a safe place off this machine"
+    [ ! -e "$keys/backup.key" ] || say "move $keys/backup.key to a safe place off this machine"
 }
 
 case $#:${1:-} in

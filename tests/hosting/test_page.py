@@ -34,10 +34,10 @@ def test_no_credential_needs_renewing_by_hand(machine: Machine) -> None:
     wait_until(lambda: machine.run(serial) != before)
 
 
-def test_the_script_can_run_again_while_the_spare_key_is_offline(machine: Machine) -> None:
-    machine.run(f"sudo mv {KEYS}/spare.key /root")
+def test_the_script_can_run_again_while_the_backup_key_is_offline(machine: Machine) -> None:
+    machine.run(f"sudo mv {KEYS}/backup.key /root")
     assert machine.run(SETUP) == machine.announcement
-    machine.run(f"sudo test ! -e {KEYS}/spare.key; sudo mv /root/spare.key {KEYS}")
+    machine.run(f"sudo test ! -e {KEYS}/backup.key; sudo mv /root/backup.key {KEYS}")
 
 
 def test_the_list_and_its_timer_return_after_a_crash_of_the_machine(machine: Machine) -> None:
@@ -163,8 +163,8 @@ def test_the_script_does_not_hide_an_existing_site(machine: Machine) -> None:
     machine.run(f"test ! -e {ours}; rm {own}; mv /root/silhouette.conf {ours}", "root")
 
 
-def test_readers_need_no_update_when_the_owner_changes_to_the_spare_key(machine: Machine) -> None:
-    machine.run(f"cd {KEYS}; mv spare.key signing.key; mv spare.pub signing.pub", "root")
+def test_readers_need_no_update_when_the_owner_changes_to_the_backup_key(machine: Machine) -> None:
+    machine.run(f"cd {KEYS}; mv backup.key signing.key; mv backup.pub signing.pub", "root")
     announcement = machine.run(SETUP)
     assert machine.is_listed(LISTED)
     assert len(set(re.findall("[0-9a-f]{64}", machine.announcement + announcement))) == 3

@@ -206,6 +206,17 @@ impl List {
         nested.max(self.largest_entry.clone()).map(|(_, description)| description)
     }
 
+    /// Rewrites the entries that later warnings and errors quote, since a feed may repeat its credentials in an entry.
+    #[doc(hidden)]
+    pub fn redact_quotations(&mut self, redact: impl Fn(&str) -> String) {
+        if let Some((_, entry)) = &mut self.largest_entry {
+            *entry = redact(entry);
+        }
+        if let Some((_, entry)) = &mut self.most_nested {
+            *entry = redact(entry);
+        }
+    }
+
     /// The number of digits that all its hexadecimal keys have. A short list may lack other lengths by chance, so it has none.
     pub(crate) fn hash_digits(&self) -> Option<usize> {
         let is_uniform = self.kind() == KeyKind::Hex && self.shortest_key == self.longest_key;

@@ -141,6 +141,18 @@ async fn credentials_follow_redirects_only_within_their_origin() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_warning_about_a_costly_entry_hides_a_credential_that_the_feed_repeats() -> Result<()> {
+    let (publisher, feed) = (publisher().await?, Site::start(None).await?);
+    let (rows, flags) = (domains(0..2_000).replace('\n', ",x\n"), "--keys text --column 1,2");
+    publisher.publish(&rows, flags).await?.succeeded()?;
+    let url = feed.route("/feed", response("200 OK", &format!("{rows}{SECRET}-header,{}\n", "v".repeat(60_000))));
+    let planned = download(&publisher, &url, &format!("{flags} --dry-run")).await?;
+    ensure!(planned.stderr.contains("the largest entry is ********"), "{planned:?}");
+    publisher.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn headers_go_only_to_their_own_source_and_a_failed_source_is_named_by_its_number() -> Result<()> {
     let (publisher, feed, other) = (publisher().await?, Site::start(None).await?, Site::start(None).await?);
     let first = feed.route("/first", response("200 OK", &domains(0..9)));

@@ -114,7 +114,7 @@ impl Secrets {
     }
 
     /// The same for a text that a server has chosen entirely.
-    pub(super) fn hide_in_quotation(&self, text: &str) -> String {
+    pub(crate) fn hide_in_quotation(&self, text: &str) -> String {
         self.hide_with(text, 0..text.len())
     }
 

@@ -49,9 +49,10 @@ impl Publish {
         }
         let bar = Bar::of_waiting(session.terminal);
         bar.wait_for("removing repeats");
-        let (list, report) =
+        let (mut list, report) =
             spawn_blocking(|| compilation.finish()).await.map_err(io::Error::other)?.map_err(Failure::Spill)?;
         drop(bar);
+        list.redact_quotations(|entry| secrets.hide_in_quotation(entry));
         let summary = SummaryDocument::show(session.terminal, &report, &list, &secrets);
         Ok((list, summary))
     }

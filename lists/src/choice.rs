@@ -84,6 +84,11 @@ impl ChosenList {
         matches!((&self.manifest, &other.manifest), (Some(own), Some(other)) if own.envelope() == other.envelope())
     }
 
+    /// Whether it has several parts, which all answer the same queries.
+    pub fn shares_queries(&self) -> bool {
+        self.manifest.as_ref().is_some_and(Manifest::shares_queries)
+    }
+
     /// The time of signing, if the list is verified; otherwise 0.
     fn verified_ms(&self) -> u64 {
         let signature = self.manifest.as_ref().and_then(Manifest::signature).filter(|_| self.verified);

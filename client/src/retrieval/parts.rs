@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
-use silhouette_lists::Manifest;
 
 use super::{
     Answers, CachedList, CachedRound, GetMany, Mode, Retrieval, Source,
@@ -19,14 +18,9 @@ use crate::{Error, Progress};
 pub(crate) struct UnopenedParts(Vec<UnopenedLookup>);
 
 impl CachedList {
-    /// Whether all its parts answer the same queries.
-    pub(crate) fn shares_queries(&self) -> bool {
-        self.chosen.manifest.as_ref().is_some_and(Manifest::shares_queries)
-    }
-
     /// Whether this many lookups in a hashed list would take queries, and need neither a hint nor a download first.
     pub(crate) fn needs_only_queries(&self, lookups: u64, mode: Mode) -> bool {
-        let rounds = if self.shares_queries() { self.round.parts().count() } else { 1 };
+        let rounds = if self.chosen.shares_queries() { self.round.parts().count() } else { 1 };
         self.round.parts().all(|part| {
             part.reader.get().is_some()
                 && (mode == Mode::Pir || part.encoding.get().is_none())

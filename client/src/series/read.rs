@@ -279,7 +279,7 @@ impl<'a> GetNewest<'a> {
         let prepare = move || Question::new(chosen.manifest.as_ref(), keys, lookups, KeyKind::normal_form);
         let question = compute_here_if(lookups == 1, prepare).await?.map_err(|_| Error::Randomness)?;
         let mut keys = question.part_keys();
-        if list.shares_queries() {
+        if list.chosen.shares_queries() {
             keys.truncate(1);
         }
         // The question of a hashed list has its dummies already.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use prost::Message as _;
-use silhouette_lists::{ChosenList, Manifest, Question, Verdict};
+use silhouette_lists::{ChosenList, Question, Verdict};
 use silhouette_lookup::{Description, Inconsistency, QueryTarget, pad_keys};
 use silhouette_pir::{Encryptor, Method, choose_method_for_rounds};
 use silhouette_proto::v1::{Downloads, Shape};
@@ -89,7 +89,7 @@ impl List {
 
     /// All parts together if they share queries, and otherwise each alone.
     fn parts_by_target(&self) -> impl Iterator<Item = &[Description]> {
-        self.files.parts.chunks(if shares_queries(&self.chosen) { self.files.parts.len() } else { 1 })
+        self.files.parts.chunks(if self.chosen.shares_queries() { self.files.parts.len() } else { 1 })
     }
 
     fn question(&self, keys: &[Vec<u8>], lookups: u64) -> Result<(Question, PartKeys), LookupError> {
@@ -108,11 +108,7 @@ impl List {
 /// downloads.
 pub(crate) fn identity(list: &ChosenList) -> Vec<u8> {
     let encode = |shape: &Shape| Shape { downloads: 0, ..shape.clone() }.encode_length_delimited_to_vec();
-    list.shapes.iter().flat_map(encode).chain([shares_queries(list).into()]).collect()
-}
-
-fn shares_queries(list: &ChosenList) -> bool {
-    list.manifest.as_ref().is_some_and(Manifest::shares_queries)
+    list.shapes.iter().flat_map(encode).chain([list.shares_queries().into()]).collect()
 }
 
 fn target_of(parts: &[Description]) -> Result<(QueryTarget, Encryptor), LookupError> {

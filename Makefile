@@ -204,7 +204,7 @@ lint: setup python-environment linters ## Check format, lints, types, scripts, w
 	$(VENV)/bin/mypy --strict --exclude /test_ $(PYTHON_TOOLS) tests/second_reader/reader
 	$(LINTERS)/shellcheck --external-sources --source-path=SCRIPTDIR:kind:tools $(SCRIPTS)
 	@tools/setup.sh go
-	! "$$(go env GOROOT)/bin/gofmt" -d tools/programs 2>&1 | grep .
+	! "$$(go env GOROOT)/bin/gofmt" -d tools/programs deploy/examples 2>&1 | grep .
 	$(LINTERS)/actionlint -shellcheck $(LINTERS)/shellcheck .github/workflows/*
 	$(LINTERS)/cargo-deny --locked check --hide-inclusion-graph --allow duplicate bans licenses sources
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings

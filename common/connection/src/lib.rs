@@ -71,7 +71,7 @@ struct Flags {
         help_heading = HEADING
     )]
     trust: Option<Trust>,
-    /// Speak TLS with nodes whose certificates were issued by a CA in this PEM file
+    /// Use TLS, and trust the CAs in this PEM file
     #[arg(
         long,
         global = true,
@@ -81,7 +81,7 @@ struct Flags {
         help_heading = HEADING
     )]
     cacert: Option<PathBuf>,
-    /// Speak TLS with nodes whose CA this system trusts, in place of --cacert
+    /// Use TLS, and trust this system's CAs instead of those in --cacert
     #[arg(
         long,
         global = true,
@@ -146,9 +146,9 @@ struct Flags {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Trust {
-    /// The node that is asked; works while a majority is down
+    /// Whichever node answers; works while a majority is down
     AnyNode,
-    /// Only what a majority says alike; name three or more nodes in --endpoints
+    /// Only answers on which a majority agrees; name three or more nodes in --endpoints
     Majority,
 }
 

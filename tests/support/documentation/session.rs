@@ -28,8 +28,8 @@ const TIME_LIMIT: Duration = Duration::from_mins(4);
 /// The folder with the tools that pages use, such as `grpcurl`; `make tools` fills it.
 const TOOLS: &str = "SILHOUETTE_TOOLS";
 
-/// The file of a clone that pages use.
-const SAMPLE_GRAPH: &str = "graph/examples/friends.txt";
+/// The files of a clone that pages use.
+const EXAMPLES: [&str; 2] = ["graph/examples/friends.txt", "deploy/examples/agent/check.go"];
 
 /// Runs within the page's own namespaces, with the page's scratch folder and the folders of programs as arguments. The
 /// scratch folder becomes /tmp. Each command is read from a file into this one shell, so that variables and
@@ -128,9 +128,11 @@ impl Scratch {
         let folder = tempfile::Builder::new().prefix("silhouette-page-").tempdir().context("cannot make a folder")?;
         let scratch = Self { folder };
         fs::create_dir(scratch.steps()).context("cannot make a folder")?;
-        let sample = scratch.folder.path().join("home").join(SAMPLE_GRAPH);
-        fs::create_dir_all(sample.with_file_name("")).context("cannot make a folder")?;
-        fs::copy(root().join(SAMPLE_GRAPH), sample).context("cannot copy the sample graph")?;
+        for example in EXAMPLES {
+            let copy = scratch.folder.path().join("home").join(example);
+            fs::create_dir_all(copy.with_file_name("")).context("cannot make a folder")?;
+            fs::copy(root().join(example), copy).with_context(|| format!("cannot copy {example}"))?;
+        }
         for (number, command) in commands.iter().enumerate() {
             fs::write(scratch.step(number, "command"), format!("{}\n", command.text)).context("cannot write a step")?;
         }

@@ -184,7 +184,7 @@ impl Series {
                 && refusal.is(Reason::RoundNotFound)
             {
                 refusal.advise(&format!(
-                    "nothing was rolled back, since {} is no longer there to go back to",
+                    "nothing was rolled back, since the rollback list {} no longer exists",
                     restored.id
                 ));
             }

@@ -195,7 +195,7 @@ impl Reach {
         let sites = self.covered.iter().filter(|(_, count)| **count > NOTABLE_COVERED_ENTRIES);
         let sites: Vec<_> = sites.map(|(site, count)| format!("{} ({count} entries)", text(site))).collect();
         Some(format!(
-            "a whole site is listed although it has many listed pages, as shared hosts do: {}; to list only those pages, put the \
+            "a whole site is listed although its many listed pages suggest a shared host: {}; to list only those pages, put the \
              line ||NAME^$badfilter into a file for --allow",
             names(sites.iter().map(String::as_str))?
         ))

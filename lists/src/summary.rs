@@ -127,8 +127,8 @@ impl List {
             .zip(public_suffixes.example.as_deref())
             .map(|(warning, example)| format!("{warning}; {}", removal(example)));
         let late_exceptions = self.late_exceptions.warning(
-            "an exception might not exempt all earlier hosts, since it follows more than a million",
-            "exceptions might not exempt all earlier hosts, since they follow more than a million",
+            "an exception might not exempt all earlier hosts, since more than a million come before it",
+            "exceptions might not exempt all earlier hosts, since more than a million come before them",
         );
         let warnings = [
             single_label.warning(
@@ -136,8 +136,8 @@ impl List {
                 "entries of one label were skipped, since each would cover a whole top-level domain",
             ),
             conflicting.warning(
-                "an entry's value is hidden by that of an earlier or broader entry",
-                "entries have a value that is hidden by that of an earlier or broader entry",
+                "an entry's value is hidden, since an earlier or broader entry takes precedence",
+                "entries have a value that is hidden, since an earlier or broader entry takes precedence",
             ),
             public_suffixes,
             late_exceptions.map(|warning| format!("{warning}; move exceptions into a file for --allow")),

@@ -244,7 +244,7 @@ impl Credentials {
     fn web(&self, endpoints: &[Address], settings: &Settings) -> Result<Web, Error> {
         let plaintext = endpoints.iter().find(|endpoint| endpoint.is_url() && !endpoint.is_https());
         if let Some(url) = plaintext.filter(|_| self.authorities.is_some()) {
-            let problem = format!("a client that is given a CA never speaks plaintext; use https in place of {url}");
+            let problem = format!("a CA was given, so the connection must use TLS; use https in place of {url}");
             return Err(Error::InvalidArgument(problem));
         }
         let tls = WebTls::trusting(match &self.authorities {

@@ -130,7 +130,7 @@ fn check(current: &Configuration, nodes: &[(Address, Identity)], replaces: Optio
     let staying = current.voters().filter(|voter| Some(voter.id) != replaces).count();
     let joining = nodes.iter().filter(|(_, identity)| !votes(&identity.instance)).count();
     if joining > 0 && staying + joining == 2 {
-        let problem = "two voters would result, which are less reliable than one; add two nodes together";
+        let problem = "this would make two voters, which are less reliable than one; add two nodes together";
         return Err(Error::precondition(Reason::ChangeUnsafe, problem.to_owned()));
     }
     Ok(())

@@ -60,7 +60,7 @@ impl Baseline {
     pub(super) fn check(self, rounds: &[Round]) -> Result<(), Error> {
         let Some(other) = in_service(rounds).filter(|list| Some(list.uid) != self.0) else { return Ok(()) };
         let problem = format!(
-            "nothing was published: {} went into service after this run began, by a later run or a rollback; after a \
+            "nothing was published: {} went into service after this run began, because of a later run or a rollback; after a \
              rollback, check the file before you publish it again",
             other.id
         );

@@ -130,7 +130,7 @@ impl Finding {
             Self::NotAString => "skipped, since this item is not a valid string",
             Self::InvalidValue => "skipped, since its value does not fit --value-type",
             Self::LongValue => {
-                "skipped, since its value is too long for a lookup; to list the key, give --column only the keys"
+                "skipped, since its value is too long for a lookup; to list the key, pass only the key column to --column"
             }
             Self::ExceptionInCell => {
                 "skipped, since a row among URLs may not exempt other URLs; if that is meant, put the rule into a file for --allow"
@@ -162,8 +162,8 @@ impl Finding {
             Self::BlockingRule => {
                 "this is a blocking rule, but in an allowlist it exempts the name and its subdomains; if that is meant, put @@ before it"
             }
-            Self::HostBits => "the address is not the first of its range, and the whole range counts",
-            Self::Everything => "this range has every address of its family; if that is a mistake, remove the line",
+            Self::HostBits => "the address is not the first of its range, but the line applies to the whole range",
+            Self::Everything => "this range covers every address of IPv4 or IPv6; if that is a mistake, remove the line",
             Self::Blanks => "the key begins or ends with a space, and is found only with that space",
             Self::UrlAsText => {
                 "this URL is found only as it is spelt here, and browsers spell URLs differently; use --keys url"

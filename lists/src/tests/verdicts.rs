@@ -112,7 +112,7 @@ fn the_summary_counts_what_was_dropped() {
         list.warnings(),
         [
             "an entry of one label was skipped, since it would cover a whole top-level domain: example",
-            "an entry's value is hidden by that of an earlier or broader entry: www.a.example (by a.example)"
+            "an entry's value is hidden, since an earlier or broader entry takes precedence: www.a.example (by a.example)"
         ]
     );
 }

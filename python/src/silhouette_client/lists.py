@@ -201,7 +201,7 @@ def read_entries(
             yield (reading := _read_file(draft, source, progress))
             draft = reading.result()
         elif source.column is not None:
-            raise TypeError("column applies only to files; for a table in memory, pass the column itself")
+            raise TypeError("column can only select from a file; for a table in memory, pass the column itself")
         else:
             draft = draft.collect(_items(cast(Iterable[Any], source.entries)))
     yield draft.finish(progress)

@@ -168,8 +168,8 @@ pub struct LogSection {
     pub level: String,
     /// Whether to write the audit log, which has a line for each change and each refusal, regardless of the log level.
     pub audit: bool,
-    /// Maximum audit lines per second for refusals of known callers. The same limit applies separately to all other
-    /// callers. Further refusals are only counted.
+    /// Maximum audit lines per second for refusals of known callers. The other callers share a second limit of the
+    /// same size. Further refusals are only counted.
     pub audit_refusals_per_second: NonZeroU32,
 }
 

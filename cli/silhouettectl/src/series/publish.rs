@@ -50,7 +50,8 @@ readers find keys however they spell them, and the list can be signed. All lists
 of a series must be hashed, or none. Repeat every option each time you publish.
 
 A file that is empty, mostly invalid or less than half as long as the list in
-service is refused. If one of several sources fails, nothing is published.
+service is refused. Each source is checked separately, and if one fails, nothing
+is published.
 
 Each file is read once. A long list's hashes are kept in TMPDIR, at 16 bytes per
 key, and a list that exceeds one round is published in parts.
@@ -58,9 +59,9 @@ key, and a list that exceeds one round is published in parts.
 Without --keys, each line has a key, or each has a key and a value, and keys are
 compared byte for byte. Clients of Silhouette 0.4 read only such lists.
 
-The command waits until the new list is in service, and keeps one spare list for
-a rollback: with --keys the last one with other entries, otherwise the previous
-one. It fails if another list has gone into service since it began.
+The command waits until the new list is in service, and keeps one rollback list.
+That is the previous list or, with --keys, the last one with different entries.
+The command fails if another list has gone into service since it began.
 If it is interrupted during the upload, readers keep the previous list."
 )]
 pub(crate) struct Publish {

@@ -31,7 +31,7 @@ impl Publisher {
         }
         let has_numbers = self.value_type.is_some_and(ValueType::is_number);
         let problem = if self.validity.is_some() && self.key.is_none() {
-            "only a signature has a validity, and no key was given to sign the list"
+            "a validity period applies only to a signature, but no key was given to sign the list"
         } else if self.validity == Some(Duration::ZERO) {
             "with a validity of 0, the signature would expire at once"
         } else if has_numbers && list.kept() > 0 && list.value_lengths() != (NUMBER_BYTES..=NUMBER_BYTES) {
@@ -132,7 +132,7 @@ impl Publisher {
         }
         if previous.signature.is_some_and(|signature| signature.signed_at > SystemTime::now()) {
             self.warn(&format!(
-                "{id} was signed at a time that this computer's clock has not reached; check both clocks, since readers of that \
+                "{id} was signed in the future, according to this computer's clock; check both clocks, since readers of that \
                  list will mark the new one as possibly old"
             ));
         }

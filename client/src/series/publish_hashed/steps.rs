@@ -149,7 +149,7 @@ impl Publisher {
         if upload.plan.shares_queries() && round.manifest().is_some_and(|manifest| !manifest.shares_queries()) {
             cost.query_bytes *= cost.parts as u64;
             self.warn(&format!(
-                "a part of {} needed a seed or a layout of its own, so readers send a query for each of its {} parts; publish \
+                "a part of {} cannot share queries with the others, so readers send a query for each of its {} parts; publish \
                  the list again to make checks smaller",
                 round.id, cost.parts
             ));

@@ -106,7 +106,7 @@ impl<'a> Body<'_, 'a> {
 
     /// The columns of the ends, and the doubts about them.
     pub(super) fn choose(&self) -> Result<([usize; 2], Vec<String>), EdgeListError> {
-        const DOUBT: &str = "the header row's titles leave open which columns are the ends of an edge; if these are \
+        const DOUBT: &str = "the column titles leave open which columns are the ends of an edge; if these are \
                              the wrong ones, choose others with --columns";
         let mut candidates = titles::candidates(&self.titles);
         if candidates.len() > 2 && candidates[0] == 0 && self.sample.len() >= MIN_ROWS && self.has_row_numbers() {

@@ -163,7 +163,9 @@ impl Finding {
                 "this is a blocking rule, but in an allowlist it exempts the name and its subdomains; if that is meant, put @@ before it"
             }
             Self::HostBits => "the address is not the first of its range, but the line applies to the whole range",
-            Self::Everything => "this range covers every address of IPv4 or IPv6; if that is a mistake, remove the line",
+            Self::Everything => {
+                "this range covers every address of IPv4 or IPv6; if that is a mistake, remove the line"
+            }
             Self::Blanks => "the key begins or ends with a space, and is found only with that space",
             Self::UrlAsText => {
                 "this URL is found only as it is spelt here, and browsers spell URLs differently; use --keys url"

@@ -130,9 +130,9 @@ spec:
             description: The desired state of the cluster.
             properties:
               access:
-                description: What pods may do, by their service accounts. It needs a `tls.mode` other than `Disabled`.
+                description: Access rules, which grant roles to the service accounts of pods. They need a `tls.mode` other than `Disabled`.
                 items:
-                  description: What the pods of a service account may do. An account with several rules has the rights of all.
+                  description: What the pods of a service account may do. An account with several rules has the rights of all those rules.
                   properties:
                     memory:
                       description: |-
@@ -153,7 +153,7 @@ spec:
                       minimum: 1.0
                       type: integer
                     role:
-                      description: 'What they may do: `Reader`, `Worker`, `Publisher`, `Coordinator` or `Administrator`.'
+                      description: 'The role of the pods: `Reader`, `Worker`, `Publisher`, `Coordinator` or `Administrator`.'
                       enum:
                       - Reader
                       - Worker
@@ -162,7 +162,7 @@ spec:
                       - Administrator
                       type: string
                     rounds:
-                      description: 'Patterns of the rounds that they may use, such as `levels-*`. Default: all, unless there are `series`.'
+                      description: 'Patterns of the rounds that the pods may use, such as `levels-*`. Default: all, unless there are `series`.'
                       items:
                         maxLength: 128
                         minLength: 1
@@ -171,7 +171,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     series:
-                      description: Names of the series that they may use, such as `blocklist`.
+                      description: Names of the series that the pods may use, such as `blocklist`.
                       items:
                         maxLength: 107
                         minLength: 1
@@ -188,7 +188,7 @@ spec:
                           minLength: 1
                           type: string
                         namespace:
-                          description: 'Its namespace. Default: that of the SilhouetteCluster.'
+                          description: 'Namespace of the service account. Default: that of the SilhouetteCluster.'
                           maxLength: 63
                           minLength: 1
                           type: string
@@ -305,9 +305,9 @@ spec:
                   properties:
                     allow:
                       description: |-
-                        Keys to remove from the list, each like a line of an allowlist: a bare name frees only itself, and `@@||name^` also
-                        everything below it. A change starts a Job at once. Anyone who can read this resource or the Job's pod sees them. They
-                        need an image of version 0.6.
+                        Exceptions that remove false positives from the list, each written like a line of an allowlist. A bare name
+                        exempts only itself, and `@@||name^` also exempts its subdomains. A change starts a Job at once. Anyone who can
+                        read this resource or the Job's pod sees the exceptions. This field needs an image of version 0.6 or later.
                       items:
                         maxLength: 1024
                         minLength: 1
@@ -317,13 +317,15 @@ spec:
                       x-kubernetes-list-type: atomic
                     allowlists:
                       description: |-
-                        Files with keys to remove from the list, in lines like those of `allow`. If one fails, nothing is published. They need
-                        an image of version 0.6.
+                        Files of exceptions, with lines like those of `allow`. If one of the files cannot be read, nothing is published.
+                        This field needs an image of version 0.6 or later.
                       items:
                         description: A file with keys to remove from the list.
                         properties:
                           column:
-                            description: 'The column of a table that has the entries: a title, or a number from 1.'
+                            description: |-
+                              For a table, the column that holds the entries. Use a column name from the header row, or a number starting at
+                              1.
                             maxLength: 256
                             minLength: 1
                             type: string
@@ -357,14 +359,17 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     column:
-                      description: 'The columns of a table that have the keys and the values, as `KEY` or `KEY,VALUE`: titles, or numbers from 1.'
+                      description: |-
+                        For a table, the columns that hold the keys and the values, as `KEY` or `KEY,VALUE`. Use column names from the
+                        header row, or numbers starting at 1.
                       maxLength: 256
                       minLength: 1
                       type: string
                     keys:
                       description: |-
-                        The kind of the keys, which makes a hashed list: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. `Url` and `Ip` need
-                        an image of version 0.6. Default: the list is not hashed, and keys are compared byte for byte.
+                        The kind of the keys: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. Setting it makes the list hashed. `Url`
+                        and `Ip` need an image of version 0.6 or later. Default: the list is not hashed, and keys are compared byte for
+                        byte.
                       enum:
                       - Domain
                       - Host
@@ -374,7 +379,9 @@ spec:
                       - Text
                       type: string
                     minKeys:
-                      description: 'A file with fewer keys is refused. Default: one that is empty, or less than half of the list in service.'
+                      description: |-
+                        Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, or less
+                        than half as long as the list in service.
                       format: int64
                       maximum: 1099511627776.0
                       minimum: 0.0
@@ -398,13 +405,14 @@ spec:
                       type: boolean
                     publicDownloads:
                       description: |-
-                        `true` also lets anyone download a public list from the mirrors, at the cost of that traffic. A change replaces the
+                        `true` also lets anyone download a public list from the mirrors. You pay for that traffic. A change replaces the
                         mirrors one at a time. Mirrors of version 0.5 ignore it. Default: the public can only query.
                       type: boolean
                     publicKey:
                       description: |-
-                        The public key that readers have. Jobs refuse any other signing key, so change this field to change the key. It needs
-                        an image of version 0.6. Default: Jobs accept any key, and a change causes a warning.
+                        The public key that readers have. Jobs refuse a signing key that does not match it, so update this field when
+                        you rotate the key. This field needs an image of version 0.6 or later. Default: Jobs accept any key, and a
+                        change causes a warning.
                       maxLength: 256
                       type: string
                     resources:
@@ -472,13 +480,15 @@ spec:
                       type: string
                     sources:
                       description: |-
-                        Files that are joined into one list, in place of `url`, `column` and `secretName`. If one fails, nothing is
-                        published. More than one needs an image of version 0.6.
+                        Files to combine into one list. Use this field instead of `url`, `column` and `secretName`. If one source fails,
+                        nothing is published. Several sources need an image of version 0.6 or later.
                       items:
                         description: One of the files that make up a list.
                         properties:
                           column:
-                            description: 'The columns of a table that have the keys and the values, as `KEY` or `KEY,VALUE`: titles, or numbers from 1.'
+                            description: |-
+                              For a table, the columns that hold the keys and the values, as `KEY` or `KEY,VALUE`. Use column names from the
+                              header row, or numbers starting at 1.
                             maxLength: 256
                             minLength: 1
                             type: string
@@ -491,8 +501,9 @@ spec:
                             type: string
                           url:
                             description: |-
-                              The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it. Default: the entry `url` of
-                              `secretName`, which suits a URL with a key, and needs an image of version 0.6.
+                              The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it. If the URL contains an
+                              API key, omit this field and put the URL into the entry `url` of the Secret `secretName`. That needs an image of
+                              version 0.6 or later.
                             maxLength: 2048
                             minLength: 1
                             type: string
@@ -514,12 +525,15 @@ spec:
                       minimum: 10.0
                       type: integer
                     suspend:
-                      description: '`true` stops a running Job and starts no other. Set it before a rollback, which the next Job would undo.'
+                      description: |-
+                        `true` stops a running Job and starts no other. Set it before a rollback, or the next Job will undo the
+                        rollback.
                       type: boolean
                     url:
                       description: |-
-                        The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it. Default: the
-                        entry `url` of `secretName`, which suits a URL with a key, and needs an image of version 0.6.
+                        The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it. If the URL
+                        contains an API key, omit this field and put the URL into the entry `url` of the Secret `secretName`. That needs
+                        an image of version 0.6 or later.
                       maxLength: 2048
                       minLength: 1
                       type: string
@@ -552,7 +566,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               mirrors:
-                description: 'Mirrors: pods without a vote or a disk, which answer lookups in chosen rounds and series.'
+                description: 'Mirrors: pods that serve copies of chosen series and rounds from memory. They do not vote, and need no volume.'
                 properties:
                   contactTimeoutSeconds:
                     description: |-
@@ -564,8 +578,8 @@ spec:
                     type: integer
                   names:
                     description: |-
-                      Additional host names and IP addresses in the certificate that the operator issues to mirrors; `[]` for none. Default:
-                      `tls.names`, under which a compromised mirror could pose as the nodes.
+                      Additional host names and IP addresses in the certificate that the operator issues to mirrors; `[]` for none.
+                      Default: `tls.names`. With that default, a compromised mirror could pose as a node.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -610,8 +624,8 @@ spec:
                       rule: self.all(name, name.matches('^[0-9A-Za-z]([-_./0-9A-Za-z]*[-_.0-9A-Za-z])?$'))
                   replicas:
                     description: |-
-                      Number of mirrors. Default: the operator leaves it to an autoscaler or to `kubectl scale deployment/NAME-mirror`,
-                      and there is one at first.
+                      Number of mirrors. Default: the operator starts one mirror, and leaves scaling to an autoscaler or to
+                      `kubectl scale deployment/NAME-mirror`.
                     format: int64
                     maximum: 1000.0
                     minimum: 0.0
@@ -1275,12 +1289,12 @@ spec:
                     x-kubernetes-list-type: map
                 type: object
               security:
-                description: Users of the nodes' processes.
+                description: The user and groups that the nodes run as.
                 properties:
                   user:
                     description: |-
-                      Who chooses the user and the groups of the pods: `Fixed` for 65532, as without this section, or `Platform` where
-                      the platform assigns them to each namespace.
+                      Who chooses the user and the groups of the pods. `Fixed` uses the ID 65532, which also applies if you omit this
+                      section. Use `Platform` if the platform assigns IDs to each namespace.
                     enum:
                     - Fixed
                     - Platform
@@ -1301,7 +1315,7 @@ spec:
                   size:
                     description: |-
                       Size of each node's volume, at least 1Gi. It can be increased if the volumes' `StorageClass` allows expansion;
-                      nodes keep running. Volumes never shrink, but a size that they have not reached can be taken back.
+                      nodes keep running. Volumes never shrink, but you can undo an increase as long as no volume has grown.
                     maxLength: 15
                     minLength: 1
                     type: string
@@ -1312,8 +1326,8 @@ spec:
                       rule: '!isQuantity(self) || quantity(self).compareTo(quantity(''1Gi'')) >= 0'
                   storageClassName:
                     description: |-
-                      Name of the volumes' `StorageClass`. Default: the default class of the Kubernetes cluster. Another name moves
-                      the members to new volumes one at a time, which needs at least 3 replicas.
+                      Name of the volumes' `StorageClass`. Default: the default class of the Kubernetes cluster. Changing it moves the
+                      members to new volumes one at a time, which needs at least 3 replicas.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -1367,13 +1381,13 @@ spec:
                             - Ed25519
                             type: string
                           encoding:
-                            description: 'Its format in the Secret: `PKCS1` or `PKCS8`. Default: that of cert-manager.'
+                            description: 'Format of the key in the Secret: `PKCS1` or `PKCS8`. Default: that of cert-manager.'
                             enum:
                             - PKCS1
                             - PKCS8
                             type: string
                           size:
-                            description: 'Its size in bits. Default: 256 for ECDSA, 2048 for RSA.'
+                            description: 'Size of the key in bits. Default: 256 for ECDSA, 2048 for RSA.'
                             format: int64
                             maximum: 4096.0
                             minimum: 256.0
@@ -1383,7 +1397,7 @@ spec:
                         - message: privateKey.size must be 256, 384 or 521 for ECDSA, and 2048, 3072 or 4096 for RSA; Ed25519 has none
                           rule: '!has(self.size) || (has(self.algorithm) && self.algorithm != ''ECDSA'' ? self.algorithm == ''RSA'' && self.size in [2048, 3072, 4096] : self.size in [256, 384, 521])'
                       renewBefore:
-                        description: 'How long before its end the certificate is renewed, such as `8h`. Default: a third of its duration.'
+                        description: 'How long before its expiry the certificate is renewed, such as `8h`. Default: a third of its duration.'
                         maxLength: 12
                         minLength: 1
                         type: string
@@ -1397,14 +1411,14 @@ spec:
                             additionalProperties:
                               maxLength: 4096
                               type: string
-                            description: Its annotations.
+                            description: Annotations of the Secret.
                             maxProperties: 32
                             type: object
                           labels:
                             additionalProperties:
                               maxLength: 63
                               type: string
-                            description: Its labels.
+                            description: Labels of the Secret.
                             maxProperties: 32
                             type: object
                         type: object
@@ -1486,8 +1500,8 @@ spec:
                       rule: '!has(self.renewBefore) || !self.renewBefore.matches(''^([0-9]{1,5}[hm]){1,2}$'') || (has(self.duration) && !self.duration.matches(''^([0-9]{1,5}[hm]){1,2}$'')) || duration(self.renewBefore) < duration(has(self.duration) ? self.duration : ''2160h'')'
                   clientGraceSeconds:
                     description: |-
-                      How long clients outside the Kubernetes cluster have to copy a new CA from the ConfigMap `NAME-trust`,
-                      before the nodes' certificate comes from it. Default: 604800 (a week).
+                      How long clients outside the Kubernetes cluster have to copy a new CA from the ConfigMap `NAME-trust`, before
+                      the nodes switch to a certificate from that CA. Default: 604800 (a week).
                     format: int64
                     maximum: 2592000.0
                     minimum: 0.0
@@ -1511,12 +1525,12 @@ spec:
                     description: 'For `CertManager`: the issuer.'
                     properties:
                       group:
-                        description: 'The API group of that kind. Default: `cert-manager.io`.'
+                        description: 'API group of the issuer. Default: `cert-manager.io`.'
                         maxLength: 253
                         minLength: 1
                         type: string
                       kind:
-                        description: 'Its kind, such as `ClusterIssuer`. Default: `Issuer`, in the namespace of the SilhouetteCluster.'
+                        description: 'Kind of the issuer, such as `ClusterIssuer`. Default: `Issuer`, in the namespace of the SilhouetteCluster.'
                         maxLength: 63
                         minLength: 1
                         type: string
@@ -1541,8 +1555,8 @@ spec:
                     type: string
                   names:
                     description: |-
-                      Additional host names and IP addresses by which clients reach the nodes. With `Provided`, they are
-                      the ones that a renewed certificate has to keep; by default it has to keep all.
+                      Additional host names and IP addresses by which clients reach the nodes. With `Provided`, a renewed certificate
+                      must still have these names. By default, it must keep all names of the previous certificate.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -1563,8 +1577,9 @@ spec:
                     type: string
                   revoked:
                     description: |-
-                      Certificates and tokens that nodes refuse: the SHA-256 fingerprint of a certificate or of its issuer, the id of a
-                      token, or `NAME@TIME` for all that a holder got until then, such as `graphs/worker@2026-01-31T12:00:00Z`.
+                      Certificates and tokens that nodes refuse. Each item is the SHA-256 fingerprint of a certificate or of its
+                      issuer, the id of a token, or `NAME@TIME` for all credentials issued to a holder until that time, such as
+                      `graphs/worker@2026-01-31T12:00:00Z`.
                     items:
                       description: A certificate, a token, or all that a holder got until some time.
                       maxLength: 300
@@ -1710,11 +1725,11 @@ spec:
                       description: Name of the list's `CronJob`.
                       type: string
                     entries:
-                      description: An upper bound on the number of its entries. Short lists show 1,024.
+                      description: An upper bound on the number of entries in the list. Short lists show 1,024.
                       format: int64
                       type: integer
                     expiryTime:
-                      description: When its signature expires.
+                      description: When the list's signature expires.
                       format: date-time
                       type: string
                     lastChangeTime:
@@ -1740,7 +1755,7 @@ spec:
                       format: date-time
                       type: string
                     missingSince:
-                      description: Since when the nodes have had no list, although they had one before.
+                      description: When the list went missing from the nodes.
                       format: date-time
                       type: string
                     name:
@@ -1753,17 +1768,19 @@ spec:
                       description: What to do about a problem of the list or its Jobs.
                       type: string
                     revision:
-                      description: Identifies the version of the entry that was last published. The list is outdated while the entry differs from it.
+                      description: |-
+                        Identifies the version of the entry in `spec.lists` that was last published. The list is outdated while the
+                        entry differs from it.
                       type: string
                     round:
                       description: The round that readers get.
                       type: string
                     signedTime:
-                      description: When it was signed.
+                      description: When the list was signed.
                       format: date-time
                       type: string
                     signer:
-                      description: The public key that has signed it. While the list is missing, the key of the last one.
+                      description: The public key of the list's signer. While the list is missing, this is the key of the last list.
                       type: string
                     signerChangeTime:
                       description: When the signer last changed. Absent if the entry has `publicKey`.
@@ -1852,7 +1869,7 @@ spec:
                       - message
                       type: object
                     reason:
-                      description: Why.
+                      description: Why the step is needed.
                       type: string
                     target:
                       description: The object that the step changes, such as `demo-1`.

@@ -5,9 +5,8 @@ use std::{
     time::Duration,
 };
 
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use silhouette_tls::{Stream, TlsError};
+use silhouette_tls::TlsError;
 use tokio::{
     sync::{OnceCell, watch},
     time::{Instant, sleep_until, timeout},
@@ -119,7 +118,13 @@ impl Link {
         let meter = self.meter.clone();
         let connecting = async {
             if let Some(tls) = settings.tls.clone() {
-                let connector = tls.map_response(move |stream: TokioIo<Stream>| meter.attach(stream.into_inner()));
+                let connector = service_fn(move |uri| {
+                    let (tls, meter) = (tls.clone(), meter.clone());
+                    async move {
+                        let secured = tls.connect(uri, |socket| meter.clone().watch_socket(socket)).await;
+                        secured.map(|stream| meter.attach(stream))
+                    }
+                });
                 return endpoint.connect_with_connector(connector).await;
             }
             let (dialer, address) = (settings.dialer.clone(), address.clone());
@@ -143,6 +148,11 @@ impl Link {
         self.meter.read().bytes
     }
 
+    /// When something last arrived, even a part of a TLS record.
+    pub(super) fn last_arrival(&self) -> Instant {
+        self.meter.read().at
+    }
+
     /// Returns once nothing has arrived for this long, counted from now at the earliest.
     pub(crate) async fn quiet_for(&self, duration: Duration) {
         let mut since = Instant::now();
@@ -150,7 +160,7 @@ impl Link {
             // A duration that is too long for the clock never ends.
             let Some(end) = since.checked_add(duration) else { return std::future::pending().await };
             sleep_until(end).await;
-            let last = self.meter.read().at;
+            let last = self.last_arrival();
             if last <= since {
                 return;
             }

@@ -14,8 +14,10 @@ use hyper_util::{
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
+    net::TcpStream,
     time::Instant,
 };
+use tokio_util::io::InspectReader;
 
 /// A connection with or without TLS, possibly through a tunnel.
 pub(super) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -25,6 +27,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> ByteStream for S {}
 /// What has arrived, including frames that belong to no call.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Received {
+    /// Counted after decryption.
     pub(super) bytes: u64,
     pub(super) at: Instant,
     /// Whether the server began with a short frame of HTTP/2, as gRPC servers do.
@@ -46,6 +49,11 @@ impl Meter {
 
     pub(super) fn attach(&self, stream: impl ByteStream) -> TokioIo<Metered> {
         TokioIo::new(Metered { stream: Box::new(stream), meter: self.clone(), ends_at_proxy: false })
+    }
+
+    /// Records when bytes arrive at a socket below TLS. On a slow link, it can take seconds until a whole record can be decrypted.
+    pub(super) fn watch_socket(self, socket: TcpStream) -> impl ByteStream {
+        InspectReader::new(socket, move |_| self.0.lock().at = Instant::now())
     }
 }
 

@@ -147,10 +147,10 @@ impl Network {
     async fn witness_of_silence(&self, link: &Link) -> Arc<Link> {
         loop {
             link.quiet_for(PATIENCE).await;
-            let before = link.bytes_received();
+            let before = link.last_arrival();
             let (witness, time) = self.find_witness(link).await;
             sleep((GRACE_FACTOR * time).max(PATIENCE / 2)).await;
-            if link.bytes_received() == before {
+            if link.last_arrival() == before {
                 return witness;
             }
         }

@@ -1,6 +1,7 @@
 //! Opens TLS connections to nodes.
 
 use std::{
+    convert::identity,
     fmt, io,
     pin::Pin,
     sync::Arc,
@@ -15,11 +16,11 @@ use rustls::{
     pki_types::{CertificateDer, ServerName},
 };
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, BufReader, ReadBuf},
+    io::{AsyncBufRead, AsyncBufReadExt as _, AsyncRead, AsyncWrite, BufReader, ReadBuf},
     net::TcpStream,
     time::timeout,
 };
-use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, client, server};
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, server};
 use tonic::transport::{Channel, Endpoint};
 use tower::Service;
 
@@ -87,6 +88,35 @@ impl Connector {
     pub fn channel(self, endpoint: &Endpoint) -> Channel {
         endpoint.connect_with_connector_lazy(self)
     }
+
+    /// Opens one connection. TLS runs on what `wrap` makes of the socket, so that the caller can observe the encrypted bytes.
+    pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
+        self,
+        uri: Uri,
+        wrap: impl Fn(TcpStream) -> S,
+    ) -> Result<Stream<S>, TlsError> {
+        let Self { settings, check, dialer } = self;
+        let dialing = settings()?;
+        let address = uri.authority().map(ToString::to_string).unwrap_or_default();
+        let name = dialing.server_name.clone().map_or_else(|| host_name(&uri), Ok)?;
+        let stream = wrap(open(&dialer, &address).await?);
+        let secured = TlsConnector::from(Arc::clone(&dialing.config)).connect(name, buffered(stream)).await;
+        match secured {
+            Ok(mut stream) => {
+                if dialing.certificate.is_some() {
+                    wait_until_accepted(&mut stream).await.map_err(|error| problem(&error, &address, &dialing))?;
+                }
+                let Some(check) = check else { return Ok(Stream::Tls(Box::new(stream.into()))) };
+                let check = check(&address, stream.get_ref().1.peer_certificates().unwrap_or_default());
+                check.0()?;
+                Ok(Stream::Checked(Box::new(stream.into()), check))
+            }
+            Err(error) if dialing.plaintext && answers_in_plaintext(&error) => {
+                open(&dialer, &address).await.map(wrap).map(Stream::Plain)
+            }
+            Err(error) => Err(problem(&error, &address, &dialing)),
+        }
+    }
 }
 
 type Connecting = Pin<Box<dyn Future<Output = Result<TokioIo<Stream>, TlsError>> + Send>>;
@@ -101,30 +131,8 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Connecting {
-        let Self { settings, check, dialer } = self.clone();
-        Box::pin(async move { connect(settings()?, check, dialer, uri).await.map(TokioIo::new) })
-    }
-}
-
-async fn connect(dialing: Dialing, check: Option<NodeCheck>, dialer: Dialer, uri: Uri) -> Result<Stream, TlsError> {
-    let address = uri.authority().map(ToString::to_string).unwrap_or_default();
-    let name = dialing.server_name.clone().map_or_else(|| host_name(&uri), Ok)?;
-    let stream = open(&dialer, &address).await?;
-    let secured = TlsConnector::from(Arc::clone(&dialing.config)).connect(name, buffered(stream)).await;
-    match secured {
-        Ok(mut stream) => {
-            if dialing.certificate.is_some() {
-                wait_until_accepted(&mut stream).await.map_err(|error| problem(&error, &address, &dialing))?;
-            }
-            let Some(check) = check else { return Ok(Stream::Tls(Box::new(stream.into()))) };
-            let check = check(&address, stream.get_ref().1.peer_certificates().unwrap_or_default());
-            check.0()?;
-            Ok(Stream::Checked(Box::new(stream.into()), check))
-        }
-        Err(error) if dialing.plaintext && answers_in_plaintext(&error) => {
-            open(&dialer, &address).await.map(Stream::Plain)
-        }
-        Err(error) => Err(problem(&error, &address, &dialing)),
+        let connector = self.clone();
+        Box::pin(async move { connector.connect(uri, identity).await.map(TokioIo::new) })
     }
 }
 
@@ -143,7 +151,7 @@ const ACCEPTANCE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Waits until the other end has accepted this end's certificate. In TLS 1.3 the handshake ends before that, and the
 /// reason for a refusal would be lost together with the first request.
-async fn wait_until_accepted(stream: &mut client::TlsStream<Buffered>) -> io::Result<()> {
+async fn wait_until_accepted(stream: &mut (impl AsyncBufRead + Unpin)) -> io::Result<()> {
     match timeout(ACCEPTANCE_TIMEOUT, stream.fill_buf()).await {
         Ok(Ok([])) => Err(io::ErrorKind::UnexpectedEof.into()),
         Ok(Err(error)) => Err(error),
@@ -216,8 +224,6 @@ fn own_problem(own: &str, certificate: Option<&Certificate>) -> Option<String> {
 }
 
 /// What TLS reads from. By itself, rustls asks the system for at most 4 KiB at a time, and a query is several times as long.
-type Buffered = BufReader<TcpStream>;
-
 pub(crate) fn buffered<S: AsyncRead>(stream: S) -> BufReader<S> {
     /// Two full records.
     const BYTES: usize = 33 << 10;
@@ -225,20 +231,23 @@ pub(crate) fn buffered<S: AsyncRead>(stream: S) -> BufReader<S> {
 }
 
 /// Completes the handshake that a caller has begun.
-pub async fn accept(config: Arc<ServerConfig>, stream: TcpStream) -> io::Result<server::TlsStream<Buffered>> {
+pub async fn accept(
+    config: Arc<ServerConfig>,
+    stream: TcpStream,
+) -> io::Result<server::TlsStream<BufReader<TcpStream>>> {
     TlsAcceptor::from(config).accept(buffered(stream)).await
 }
 
 /// A connection to a node, at either end.
 #[derive(Debug)]
-pub enum Stream {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<Buffered>>),
+pub enum Stream<S = TcpStream> {
+    Plain(S),
+    Tls(Box<TlsStream<BufReader<S>>>),
     /// TLS to a node that may be revoked while the connection is open.
-    Checked(Box<TlsStream<Buffered>>, WriteCheck),
+    Checked(Box<TlsStream<BufReader<S>>>, WriteCheck),
 }
 
-impl Stream {
+impl<S> Stream<S> {
     fn check(&self) -> io::Result<()> {
         match self {
             Self::Checked(_, check) => check.0().map_err(io::Error::other),
@@ -247,7 +256,7 @@ impl Stream {
     }
 }
 
-impl AsyncRead for Stream {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_read(context, buffer),
@@ -256,7 +265,7 @@ impl AsyncRead for Stream {
     }
 }
 
-impl AsyncWrite for Stream {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.check()?;
         match self.get_mut() {

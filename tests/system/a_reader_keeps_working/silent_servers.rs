@@ -5,7 +5,12 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
 use silhouette_client::{Mode, Series, lists::Verdict};
-use silhouette_harness::{SlowLink, waiting::eventually};
+use silhouette_harness::{
+    SlowLink,
+    certificates::{Certificates, with_certificate},
+    configuration::Configuration,
+    waiting::eventually,
+};
 use silhouette_tests::system::recording::RecordingRelay;
 
 use super::{NEVER, Provider, address, check, client_of, hash};
@@ -174,5 +179,24 @@ async fn many_keys_on_a_slow_uplink_are_sent_about_once() -> Result<()> {
     };
     tokio::try_join!(upload_to(1), upload_to(3))?;
     provider.passed();
+    Ok(())
+}
+
+/// At this rate, a TLS record takes over a second to arrive, and nothing of it can be decrypted before its end.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_is_not_silent_while_a_long_tls_record_arrives() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
+    let series = cluster.client()?.series("daily");
+    series.publish([("key", "value")]).full_hint().await?;
+    let hint_bytes = series.newest().await?.shape.hint_bytes();
+    ensure!(hint_bytes > 32 << 10, "a hint of {hint_bytes} bytes does not fill two records");
+
+    let links = [(); 2].map(|()| SlowLink::new(100_000));
+    let endpoints = try_join_all(links.iter().map(|link| link.to(address(cluster.node(0))))).await?;
+    let client = with_certificate(client_of(endpoints), &certificates.path("node1")).build()?;
+    ensure!(client.series("daily").mode(Mode::Pir).get("key").await? == Some(b"value".to_vec()));
+    let received: u64 = links.iter().map(SlowLink::bytes_received).sum();
+    ensure!(received < hint_bytes * 3 / 2, "{received} bytes arrived for a hint of {hint_bytes}");
+    cluster.passed();
     Ok(())
 }

@@ -109,7 +109,8 @@ impl List {
             lines.push(format!("repeated: {repeated} of the entries that were read"));
         }
         if kind == KeyKind::Ip {
-            lines.push(format!("prefixes: {}, from {entries} different entries", self.kept()));
+            let noun = if *entries == 1 { "entry" } else { "different entries" };
+            lines.push(format!("prefixes: {}, from {entries} {noun}", self.kept()));
         }
         lines.extend_from_slice(&self.judgement.lines);
         lines

@@ -81,17 +81,7 @@ pub fn wrong_column_warning(text: &str, kind: Option<KeyKind>, keys: &[Vec<u8>])
         return None;
     }
     let index = (0..table.width).filter(has_keys).find(|index| !is_read(*index))?;
-    let noun = match table.kind {
-        KeyKind::Hex => "hashes",
-        KeyKind::Url => "URLs",
-        KeyKind::Ip => "addresses",
-        KeyKind::Text | KeyKind::Host | KeyKind::Domain => "hosts",
-    };
-    Some(format!(
-        "column {} has {noun}, which are not looked up; to look them up, use --column {}",
-        index + 1,
-        table.column_name(index)
-    ))
+    Some(table.suggest_column(index))
 }
 
 impl Table<'_> {
@@ -123,7 +113,25 @@ impl Table<'_> {
                 RowKind::Bad(_) => return Err(FileError::NoKey { line }),
             }
         }
-        Ok(KeyColumn { keys, warnings: findings.warnings(self.kind) })
+        let mut warnings = findings.warnings(self.kind);
+        // A word such as "malware" is a valid host, so a column of labels would pass as unlisted.
+        if !keys.iter().any(|(_, key)| self.is_typical(key)) {
+            let other = self.key_column().filter(|index| *index != selection.key);
+            warnings.extend(other.map(|index| self.suggest_column(index)));
+        }
+        Ok(KeyColumn { keys, warnings })
+    }
+
+    /// A warning that a column has keys which are not looked up.
+    fn suggest_column(&self, index: usize) -> String {
+        let noun = match self.kind {
+            KeyKind::Hex => "hashes",
+            KeyKind::Url => "URLs",
+            KeyKind::Ip => "addresses",
+            KeyKind::Text | KeyKind::Host | KeyKind::Domain => "hosts",
+        };
+        let (number, name) = (index + 1, self.column_name(index));
+        format!("column {number} has {noun}, which are not looked up; to look them up, use --column {name}")
     }
 
     /// Whether most fields of a column pass a test, apart from the first row of several, which may have titles.

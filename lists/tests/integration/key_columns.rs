@@ -56,6 +56,14 @@ fn a_row_that_is_left_out_or_may_be_misread_gets_a_warning_without_its_key() {
 }
 
 #[test]
+fn selecting_a_column_of_labels_gets_a_warning_that_names_the_column_of_hosts() {
+    let text = "url,threat,referrer\na.example,malware,c.example\nb.example,phishing,d.example\n";
+    let warnings = |column| read(text, KeyKind::Domain, column).expect(column).warnings;
+    assert_eq!(warnings("threat"), ["column 1 has hosts, which are not looked up; to look them up, use --column url"]);
+    assert!(warnings("url").is_empty() && warnings("referrer").is_empty());
+}
+
+#[test]
 fn hosts_or_hashes_in_a_column_that_is_not_looked_up_get_a_warning() {
     let host = Some(KeyKind::Domain);
     for (text, kind, keys, expected) in [

@@ -12,7 +12,7 @@ import dialect
 
 PICTURES = {".png", ".svg"}
 NOT_SEARCHED = "---\nsearch: {exclude: true}\n---\n"
-# For the Python reference and the pages outside docs/, which would otherwise crowd out the guides.
+# For the Python reference, the internals and the pages outside docs/, which would otherwise crowd out the guides.
 RANKED_LOWER = "---\nsearch: {boost: 0.5}\n---\n"
 
 
@@ -60,9 +60,10 @@ class Pages:
             fence = "```" + max(re.findall("`+", text), default="")
             return f"{heading}{fence}{source.suffix[1:]}\n{text}\n{fence}\n"
         page = dialect.translate(dialect.replace_links(text, partial(self._follow, source)))
-        if not source.is_relative_to(self._docs):
-            return RANKED_LOWER + page
-        return NOT_SEARCHED + page if _has_moved(source) else page
+        if _has_moved(source):
+            return NOT_SEARCHED + page
+        is_for_users = source.is_relative_to(self._docs) and not source.is_relative_to(self._docs / "internals")
+        return page if is_for_users else RANKED_LOWER + page
 
     def _listing(self, folder: Path) -> str:
         """Links to a folder's files. Its subfolders are only named, or the site would hold the whole repository."""

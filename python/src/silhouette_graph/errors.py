@@ -11,25 +11,25 @@ from silhouette_client import SilhouetteError, _native
 class GraphError(SilhouetteError):
     """A ledger refused a release, or the workers of a run are incompatible.
 
-    | `reason` | meaning |
-    |---|---|
-    | `BUDGET_EXCEEDED` | the call would exceed the privacy budget of this worker or of another |
-    | `VERTICES_NOT_DECLARED` | the vertices come from the worker's own edges; see `Partition.create` |
-    | `LEDGER_MISSING` | a partition, or a run over a cluster, has no ledger on disk |
-    | `WORKERS_DISAGREE` | workers differ in version, algorithm, epsilon, layout, vertices or number, or share a name |
-    | `VERTEX_OWNERS` | a vertex is in no worker's partition, or in two |
-    | `RUN_REUSED` | the name of the run has been used for another graph |
-    | `RUN_EXPIRED` | rounds that the run needs have expired or were deleted |
-    | `RELEASE_DIFFERS` | the ledger has this run with other arguments |
-    | `PART_CHANGED` | the partition has changed since the run published from it |
-    | `DEADLINE_PASSED` | workers were still missing at the deadline |
-    | `LEDGER_IN_USE` | another process has opened the ledger; see `Partition.close` |
-    | `LEDGER_REPLACED` | the ledger was deleted or replaced after it was opened |
-    | `LEDGER_EXISTS`, `PARTITION_EXISTS` | a ledger, a partition or another file already exists at that path |
-    | `LEDGER_DAMAGED` | the ledger has a line that it did not write |
-    | `ROUND_INCOMPLETE` | a round lacks the values of some vertices |
-    | `VALUES_MISFIT` | values or their labels do not fit the partition or the plan |
-    | `GRAPH_TOO_LARGE` | the graph has too many vertices for the algorithm |
+    Its `reason` is one of these:
+
+    - `BUDGET_EXCEEDED`: the call would exceed the privacy budget of this worker or of another.
+    - `VERTICES_NOT_DECLARED`: the vertices come from the worker's own edges; see `Partition.create`.
+    - `LEDGER_MISSING`: a partition, or a run over a cluster, has no ledger on disk.
+    - `WORKERS_DISAGREE`: workers differ in version, algorithm, epsilon, layout, vertices or number, or share a name.
+    - `VERTEX_OWNERS`: a vertex is in no worker's partition, or in two.
+    - `RUN_REUSED`: the name of the run has been used for another graph.
+    - `RUN_EXPIRED`: rounds that the run needs have expired or were deleted.
+    - `RELEASE_DIFFERS`: the ledger has this run with other arguments.
+    - `PART_CHANGED`: the partition has changed since the run published from it.
+    - `DEADLINE_PASSED`: workers were still missing at the deadline.
+    - `LEDGER_IN_USE`: another process has opened the ledger; see `Partition.close`.
+    - `LEDGER_REPLACED`: the ledger was deleted or replaced after it was opened.
+    - `LEDGER_EXISTS`, `PARTITION_EXISTS`: a ledger, a partition or another file already exists at that path.
+    - `LEDGER_DAMAGED`: the ledger's file has been edited or corrupted.
+    - `ROUND_INCOMPLETE`: a round lacks the values of some vertices.
+    - `VALUES_MISFIT`: values or their labels do not fit the partition or the plan.
+    - `GRAPH_TOO_LARGE`: the graph has too many vertices for the algorithm.
     """
 
 

@@ -53,7 +53,10 @@ impl Electorate {
             let problem = "a URL counts as one server, so a majority needs three or more endpoints";
             return Err(Error::InvalidArgument(problem.to_owned()));
         }
-        network.warnings.add("with fewer than three endpoints, one node says who votes; name all nodes as endpoints");
+        network.warnings.add(
+            "with fewer than three endpoints, one node says who votes, so it can fake a majority; \
+             name all nodes as endpoints",
+        );
         let listing = Call::reads("listing the members").on(route);
         let response = network
             .call(listing, |connection| async move { cluster(connection).list_members(ListMembersRequest {}).await })

@@ -29,11 +29,11 @@ const HELP: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n
     version,
     before_help = "\
 Examples:
-  silhouettectl series keygen blocklist.key >blocklist.pub
+  silhouettectl series keygen blocklist.key
   silhouettectl series publish blocklist --keys domain --from hosts.txt \\
     --sign-with blocklist.key
   silhouettectl series check blocklist phishing.example \\
-    --public-key \"$(cat blocklist.pub)\"
+    --public-key \"$(silhouettectl series public-key blocklist.key)\"
   silhouettectl cluster status
 
 See docs/guides/command-line.md and the manual pages, such as
@@ -136,6 +136,21 @@ mod tests {
         let mut table = vec!["| command | purpose |\n|---|---|\n".to_owned()];
         rows(&command(), "", &mut table);
         silhouette_pages::check_part("docs/guides/command-line.md", "commands", &table.concat());
+    }
+
+    #[test]
+    fn the_generated_page_lists_the_common_flags() {
+        let item = |flag: &clap::Arg| Some(format!("- `--{}`: {}.\n", flag.get_long()?, flag.get_help()?));
+        let items: String = command().get_arguments().filter_map(item).collect();
+        silhouette_pages::check_part("docs/guides/command-line.md", "flags", &items);
+    }
+
+    #[test]
+    fn the_generated_page_lists_the_exit_codes() {
+        let mut table = vec!["| code | meaning |\n|---|---|\n".to_owned()];
+        let codes = Exit::HELP.lines().filter_map(|line| line.trim().split_once("  "));
+        table.extend(codes.map(|(code, meaning)| format!("| {code} | {meaning} |\n")));
+        silhouette_pages::check_part("docs/guides/command-line.md", "exit-codes", &table.concat());
     }
 
     #[test]

@@ -22,11 +22,11 @@ use crate::{
 #[command(
     before_help = "\
 Examples:
-  silhouettectl series keygen blocklist.key >blocklist.pub
+  silhouettectl series keygen blocklist.key
   silhouettectl series publish blocklist --keys domain --from hosts.txt \\
     --sign-with blocklist.key
   silhouettectl series check blocklist https://www.phishing.example/login \\
-    --public-key \"$(cat blocklist.pub)\"
+    --public-key \"$(silhouettectl series public-key blocklist.key)\"
   silhouettectl series rollback blocklist",
     after_help = "\
 The lists of the series NAME are the rounds NAME/1, NAME/2 and so on. Readers

@@ -39,7 +39,7 @@ const BEGINNING: &str = "\
 
 This page lists every field of a SilhouetteCluster, the resource that describes a cluster for the operator to create and
 maintain. Its API version is `silhouette.dev/v1alpha1`, and its short name is `slc`.
-`kubectl explain slc.spec` shows the same reference. [operator.md](operator.md) describes how the operator acts on it.
+`kubectl explain slc.spec` shows the same reference. Another page describes how [the operator](operator.md) acts on it.
 
 ```yaml
 ";

@@ -475,7 +475,7 @@ mod tests {
              returns the same metrics with zeros, and none about clusters.\n\n\
              This page is generated from the code: change the metric, then run `make docs`. The nodes' own metrics are \
              in\n\
-             [metrics.md](metrics.md).\n\n\
+             [Metrics](metrics.md).\n\n\
              | Name | Type | Labels | Meaning | Notes |\n|---|---|---|---|---|\n",
         );
         for (name, entry) in entries() {

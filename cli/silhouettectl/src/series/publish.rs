@@ -36,7 +36,7 @@ use crate::{
 Examples:
   silhouettectl series publish blocklist --keys domain --from hosts.txt \\
     --sign-with blocklist.key --public-key \"$KEY\"
-  silhouettectl series publish blocklist --keys domain \\
+  silhouettectl series publish ads --keys domain --sign-with blocklist.key \\
     --from https://feeds.example/hosts.txt --http-header-file token.txt
   silhouettectl series publish phishing --keys url --allow allow.txt \\
     --from feed.csv --column url --from https://feeds.example/urls.txt

@@ -298,8 +298,8 @@ mod tests {
         let expected = |line, key: &str, value: i64| (line, (key.into(), value.to_le_bytes().to_vec()));
         assert_eq!(found, [expected(2, "a", 3), expected(3, "b", 4)]);
         assert_eq!(keys("key\na\n", true).expect("it has keys").items, [(2, b"a".to_vec())]);
-        let missing = pairs("key,level,note\na,3,x\n", true, ValueType::Text).expect_err("no column is titled value");
-        assert_eq!(missing.to_string(), "line 1: no column is titled \"value\"");
+        let missing = pairs("key,level,note\na,3,x\n", true, ValueType::Text).expect_err("no column is named value");
+        assert_eq!(missing.to_string(), "line 1: no column is named \"value\"");
     }
 
     #[test]

@@ -21,6 +21,8 @@ const GUIDE_URL = '"http://127.0.0.1:7604"';
 const GUIDE_KEY = /publicKey: ".*?"/;
 /** The node's address in the reference. */
 const REFERENCE_URL = "https://lists.example:7604";
+/** Longer than the client's own timeout, so that a test which fails shows the client's error. */
+const PATIENCE_MS = 90_000;
 
 const project = mkdtempSync(join(tmpdir(), "silhouette-project-"));
 const SIGNED = ["--keys=domain", `--sign-with=${join(project, "blocklist.key")}`];
@@ -45,27 +47,36 @@ after(async () => {
   rmSync(project, { recursive: true });
 });
 
-/** Opens the guide's page, where `connect` gets these arguments. */
-async function openGuide(...connectArguments: unknown[]): Promise<Page> {
+/** Saves the guide's page, where `connect` gets these arguments. */
+function saveGuide(...connectArguments: unknown[]): void {
   const [, html = ""] = /```html\n(.*?)```/s.exec(GUIDE) ?? [];
   assert.ok(html.includes(GUIDE_URL), "the guide has no page for that address");
   const withKey = html.replace(GUIDE_KEY, `publicKey: "${publicKey}"`);
   writeFileSync(join(project, "index.html"), withKey.replace(GUIDE_URL, JSON.stringify(connectArguments).slice(1, -1)));
+}
+
+async function openGuide(...connectArguments: unknown[]): Promise<Page> {
+  saveGuide(...connectArguments);
   const page = await browser.newPage({ ignoreHTTPSErrors: true });
-  await page.goto(site.origin, { waitUntil: "networkidle" });
+  page.setDefaultTimeout(PATIENCE_MS);
+  await page.goto(site.origin);
   return page;
 }
 
 async function enter(page: Page, key: string): Promise<void> {
   await page.getByRole("textbox").fill(key);
-  await page.keyboard.press("Enter");
+  await page.getByRole("button").click();
 }
 
 /** Checks a key on the guide's page, and returns what the page shows. */
 async function check(key: string, ...connectArguments: unknown[]): Promise<string> {
   const page = await openGuide(...connectArguments);
-  await enter(page, key);
-  return page.locator("output:not(:empty)").innerText();
+  try {
+    await enter(page, key);
+    return await page.locator("output:not(:empty)").innerText();
+  } finally {
+    await page.close();
+  }
 }
 
 test("the guide's page checks a key before and after the list is replaced", async (context) => {
@@ -76,6 +87,23 @@ test("the guide's page checks a key before and after the list is replaced", asyn
   assert.equal(await check("phishing.example", `http://${node.webAddress}`), "listed");
   await node.publish("blocklist", ["scam.example"], ...SIGNED);
   assert.equal(await check("phishing.example", `http://${node.webAddress}`), "not listed");
+});
+
+test("the guide's page does not lose a key that is entered before the client is ready", async (context) => {
+  saveGuide(site.origin);
+  const page = await browser.newPage();
+  context.after(() => page.close());
+  await page.addInitScript(() => {
+    WebAssembly.compile = () => new Promise(() => {});
+    addEventListener("submit", (event) => {
+      if (!event.defaultPrevented) document.title = "the page would have been reloaded";
+      event.preventDefault();
+    });
+  });
+  await page.goto(site.origin);
+  await page.getByRole("textbox").fill("phishing.example");
+  await page.keyboard.press("Enter");
+  assert.equal(await page.title(), "");
 });
 
 test("the guide's page shows no earlier verdict while it waits for a silent server", async (context) => {

@@ -145,7 +145,7 @@ impl Link {
 
     /// The number of bytes that have arrived.
     pub(super) fn bytes_received(&self) -> u64 {
-        self.meter.read().bytes
+        self.meter.read().bytes()
     }
 
     /// When something last arrived, even a part of a TLS record.

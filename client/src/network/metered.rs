@@ -28,10 +28,18 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> ByteStream for S {}
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Received {
     /// Counted after decryption.
-    pub(super) bytes: u64,
+    plain_bytes: u64,
+    /// Counted before decryption, if the socket is [watched](Meter::watch_socket).
+    encrypted_bytes: u64,
     pub(super) at: Instant,
     /// Whether the server began with a short frame of HTTP/2, as gRPC servers do.
     pub(super) is_http2: bool,
+}
+
+impl Received {
+    pub(super) fn bytes(&self) -> u64 {
+        self.plain_bytes.max(self.encrypted_bytes)
+    }
 }
 
 /// Shared by the streams of one link.
@@ -40,7 +48,7 @@ pub(super) struct Meter(Arc<Mutex<Received>>);
 
 impl Meter {
     pub(super) fn new() -> Self {
-        Self(Arc::new(Mutex::new(Received { bytes: 0, at: Instant::now(), is_http2: false })))
+        Self(Arc::new(Mutex::new(Received { plain_bytes: 0, encrypted_bytes: 0, at: Instant::now(), is_http2: false })))
     }
 
     pub(super) fn read(&self) -> Received {
@@ -51,9 +59,15 @@ impl Meter {
         TokioIo::new(Metered { stream: Box::new(stream), meter: self.clone(), ends_at_proxy: false })
     }
 
-    /// Records when bytes arrive at a socket below TLS. On a slow link, it can take seconds until a whole record can be decrypted.
+    /// Records what arrives at a socket below TLS. On a slow link, it can take seconds until a whole record can be decrypted.
+    ///
+    /// This does not suit the many connections to a URL, where a proxy's handshakes would pass for a silent server's answers.
     pub(super) fn watch_socket(self, socket: TcpStream) -> impl ByteStream {
-        InspectReader::new(socket, move |_| self.0.lock().at = Instant::now())
+        InspectReader::new(socket, move |arrived| {
+            let mut received = self.0.lock();
+            received.encrypted_bytes += arrived.len() as u64;
+            received.at = Instant::now();
+        })
     }
 }
 
@@ -81,8 +95,9 @@ impl AsyncRead for Metered {
         let outcome = Pin::new(&mut self.stream).poll_read(context, buffer);
         if let arrived @ [first, ..] = &buffer.filled()[before..] {
             let mut received = self.meter.0.lock();
-            let is_http2 = received.is_http2 || (received.bytes == 0 && *first == 0);
-            *received = Received { bytes: received.bytes + arrived.len() as u64, at: Instant::now(), is_http2 };
+            received.is_http2 |= received.plain_bytes == 0 && *first == 0;
+            received.plain_bytes += arrived.len() as u64;
+            received.at = Instant::now();
         }
         outcome
     }

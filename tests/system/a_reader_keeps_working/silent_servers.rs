@@ -185,15 +185,26 @@ async fn many_keys_on_a_slow_uplink_are_sent_about_once() -> Result<()> {
 /// At this rate, a TLS record takes over a second to arrive, and nothing of it can be decrypted before its end.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_is_not_silent_while_a_long_tls_record_arrives() -> Result<()> {
+    a_hint_arrives_once_over_tls(100_000, NEVER).await
+}
+
+/// At this rate, a record takes more than six seconds.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tls_record_may_take_longer_than_an_attempt() -> Result<()> {
+    a_hint_arrives_once_over_tls(20_000, Duration::from_secs(5)).await
+}
+
+async fn a_hint_arrives_once_over_tls(bits_per_second: u64, attempt_timeout: Duration) -> Result<()> {
     let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
     let series = cluster.client()?.series("daily");
     series.publish([("key", "value")]).full_hint().await?;
     let hint_bytes = series.newest().await?.shape.hint_bytes();
     ensure!(hint_bytes > 32 << 10, "a hint of {hint_bytes} bytes does not fill two records");
 
-    let links = [(); 2].map(|()| SlowLink::new(100_000));
+    let links = [(); 2].map(|()| SlowLink::new(bits_per_second));
     let endpoints = try_join_all(links.iter().map(|link| link.to(address(cluster.node(0))))).await?;
-    let client = with_certificate(client_of(endpoints), &certificates.path("node1")).build()?;
+    let client = client_of(endpoints).connect_timeout(NEVER).attempt_timeout(attempt_timeout);
+    let client = with_certificate(client, &certificates.path("node1")).build()?;
     ensure!(client.series("daily").mode(Mode::Pir).get("key").await? == Some(b"value".to_vec()));
     let received: u64 = links.iter().map(SlowLink::bytes_received).sum();
     ensure!(received < hint_bytes * 3 / 2, "{received} bytes arrived for a hint of {hint_bytes}");

@@ -75,12 +75,11 @@ pub fn wrong_column_warning(text: &str, kind: Option<KeyKind>, keys: &[Vec<u8>])
             format!("this looks like a table of {} columns; if so, select the keys with --column", table.width)
         });
     }
-    let has_keys = |index: &usize| table.most_in_column(*index, |field| table.is_typical(field) && !is_sink(field));
     // The file of a list that is not hashed has its keys first, and then values of any kind.
-    if table.width == 1 || kind.is_none() && has_keys(&0) {
+    if table.width == 1 || kind.is_none() && table.has_keys_in(0) {
         return None;
     }
-    let index = (0..table.width).filter(has_keys).find(|index| !is_read(*index))?;
+    let index = (0..table.width).find(|index| table.has_keys_in(*index) && !is_read(*index))?;
     Some(table.suggest_column(index))
 }
 
@@ -116,7 +115,7 @@ impl Table<'_> {
         let mut warnings = findings.warnings(self.kind);
         // A word such as "malware" is a valid host, so a column of labels would pass as unlisted.
         if !keys.iter().any(|(_, key)| self.is_typical(key)) {
-            let other = self.key_column().filter(|index| *index != selection.key);
+            let other = (0..self.width).find(|index| *index != selection.key && self.has_keys_in(*index));
             warnings.extend(other.map(|index| self.suggest_column(index)));
         }
         Ok(KeyColumn { keys, warnings })
@@ -132,6 +131,11 @@ impl Table<'_> {
         };
         let (number, name) = (index + 1, self.column_name(index));
         format!("column {number} has {noun}, which are not looked up; to look them up, use --column {name}")
+    }
+
+    /// Whether a column mostly has keys. The `0.0.0.0` of a hosts file is not one.
+    fn has_keys_in(&self, index: usize) -> bool {
+        self.most_in_column(index, |field| self.is_typical(field) && !is_sink(field))
     }
 
     /// Whether most fields of a column pass a test, apart from the first row of several, which may have titles.

@@ -64,6 +64,14 @@ fn selecting_a_column_of_labels_gets_a_warning_that_names_the_column_of_hosts() 
 }
 
 #[test]
+fn the_column_of_hosts_is_also_named_in_a_single_row_and_beside_sink_addresses() {
+    for text in ["1,a.example,malware\n", "0.0.0.0,a.example,malware\n0.0.0.0,b.example,phishing\n"] {
+        let warnings = read(text, KeyKind::Domain, "3").expect(text).warnings.join("\n");
+        assert!(warnings.ends_with("use --column 2"), "{text:?}: {warnings}");
+    }
+}
+
+#[test]
 fn hosts_or_hashes_in_a_column_that_is_not_looked_up_get_a_warning() {
     let host = Some(KeyKind::Domain);
     for (text, kind, keys, expected) in [

@@ -18,7 +18,8 @@ export function explainNetworkError(error: unknown, hasAnswered: boolean): strin
 export function explainResponse({ status, headers, ok }: Response): string {
   const answered = `answered with HTTP status ${status}`;
   if (status === 429) return `${answered}; try again later, and look up less often, or raise the proxy's limit`;
-  if (status >= 500) return `${answered}; try again later, and check the servers behind it`;
+  // A server of static files may answer a POST with 501.
+  if (status >= 500 && status !== 501) return `${answered}; try again later, and check the servers behind it`;
   if (status === 413) return `${answered}; its proxy must accept requests of 2 MiB`;
   // Extensions, and pages that share the origin of a proxy, get to see the node's refusal.
   if (status === 403 && globalThis.location) return `${answered}; add ${location.origin} to the node's --web-origins`;

@@ -74,7 +74,7 @@ export class Endpoint {
     const earlier = this.failure;
     const timeoutError = (): Error => {
       if (this.failure && this.failure !== earlier) return this.failure;
-      const advice = "raise timeoutMs if the network is slow or the keys are many";
+      const advice = "check that the server is up, or raise timeoutMs if the network is slow or the keys are many";
       return new SilhouetteError("TIMED_OUT", `${this.url} did not answer within ${timeoutMs()} ms; ${advice}`);
     };
     return new Deadline(timeoutMs, signal, timeoutError);

@@ -209,6 +209,8 @@ test("errors name their cause", async (context) => {
   const unreachable = get(`http://${node.clientAddress}`, { timeoutMs: 2000 });
   await assert.rejects(unreachable, { reason: "UNREACHABLE", message: /--web-addr/ });
   await assert.rejects(get(site.origin), { reason: "FOREIGN", message: /HTTP status 404/ });
+  const withoutPost = get(site.origin, { fetch: async () => new Response("", { status: 501 }) });
+  await assert.rejects(withoutPost, { reason: "FOREIGN", message: /--web-addr: it answered with HTTP status 501/ });
   await assert.rejects(get(`${site.origin}/slow`, { timeoutMs: 100 }), { reason: "TIMED_OUT" });
   await assert.rejects((await open("not a name")).get("key"), { reason: "INVALID_REQUEST" });
   await assert.rejects((await open("typo")).get(7 as unknown as string), { reason: "INVALID_ARGUMENT" });

@@ -73,7 +73,7 @@ async function check(key: string, ...connectArguments: unknown[]): Promise<strin
   const page = await openGuide(...connectArguments);
   try {
     await enter(page, key);
-    return await page.locator("output:not(:empty)").innerText();
+    return await page.locator("button:enabled + output:not(:empty)").innerText();
   } finally {
     await page.close();
   }
@@ -84,23 +84,23 @@ test("the guide's page checks a key before and after the list is replaced", asyn
   context.after(() => node.stop());
   await node.start(site.origin);
   await node.publish("blocklist", ["phishing.example"], ...SIGNED);
-  assert.equal(await check("phishing.example", `http://${node.webAddress}`), "listed");
+  assert.equal(await check("phishing.example", `http://${node.webAddress}`), "phishing.example is listed");
   await node.publish("blocklist", ["scam.example"], ...SIGNED);
-  assert.equal(await check("phishing.example", `http://${node.webAddress}`), "not listed");
+  assert.equal(await check("phishing.example", `http://${node.webAddress}`), "phishing.example is not listed");
 });
 
-test("the guide's page does not lose a key that is entered before the client is ready", async (context) => {
+test("the guide's page does not lose a key that is entered before its script has loaded", async (context) => {
   saveGuide(site.origin);
   const page = await browser.newPage();
   context.after(() => page.close());
+  await page.route("**/node_modules/**", () => {});
   await page.addInitScript(() => {
-    WebAssembly.compile = () => new Promise(() => {});
     addEventListener("submit", (event) => {
       if (!event.defaultPrevented) document.title = "the page would have been reloaded";
       event.preventDefault();
     });
   });
-  await page.goto(site.origin);
+  await page.goto(site.origin, { waitUntil: "commit" });
   await page.getByRole("textbox").fill("phishing.example");
   await page.keyboard.press("Enter");
   assert.equal(await page.title(), "");
@@ -117,7 +117,11 @@ test("the guide's page shows no earlier verdict while it waits for a silent serv
   await page.getByText("not listed").waitFor();
   await page.route(`http://${node.webAddress}/**`, () => {});
   await enter(page, "phishing.example");
-  assert.equal(await page.locator("output").innerText(), "");
+  assert.equal(await page.locator("output").innerText(), "Checking...");
+});
+
+test("the guide's page shows what is wrong with its URL", async () => {
+  assert.match(await check("phishing.example", "127.0.0.1:7604"), /is not a URL/);
 });
 
 test("a page whose origin is not listed is told about --web-origins", async (context) => {
@@ -149,8 +153,8 @@ test("with TLS, a reader needs a token or a grant, and is never asked for a cert
     );
 
     const url = `https://${node.webAddress}`;
-    assert.match(await check("phishing.example", url), grants === "[]" ? /credentials|token/ : /^listed$/);
-    assert.equal(await check("phishing.example", url, { token: await createToken("reader") }), "listed");
+    assert.match(await check("phishing.example", url), grants === "[]" ? /credentials|token/ : / is listed$/);
+    assert.match(await check("phishing.example", url, { token: await createToken("reader") }), / is listed$/);
 
     const asksForCertificate = (address: string): boolean =>
       spawnSync("openssl", ["s_client", "-msg", "-connect", address]).stdout.includes("CertificateRequest");
@@ -206,7 +210,8 @@ test("the guide's sign-up form warns of a breached password, sends none of its h
   await node.stop();
   await submit("123456");
   await page.waitForURL("**/sign-up");
-  assert.deepEqual([posted.at(-1), warnings], ["password=123456", ["The password was not checked: UNREACHABLE"]]);
+  assert.equal(posted.at(-1), "password=123456");
+  assert.match(warnings.join("\n"), /^The password was not checked: UNREACHABLE cannot reach .*$/);
 });
 
 /** Starts a node with a signed list. Returns its URL. */

@@ -316,6 +316,9 @@ mod tests {
 
         /// Sizes are drawn by the parts that they fill, since the costly lists were those that nearly fill theirs. With more
         /// than twelve, a list may have no further part to turn to.
+        ///
+        /// Costs do not grow evenly, so a shorter list can take up to about 8 % more bytes. The planner also ignores memory. If
+        /// a further part needs its own query and the limit is low, it may take two thirds more memory to avoid that part.
         #[test]
         fn a_shorter_list_never_costs_much_more(
             filled_parts in prop_oneof![0.0001..1.0, 0.5..4.0, 4.0..11.0],
@@ -328,8 +331,9 @@ mod tests {
             let keys = filled_parts * limits.max_bytes_per_round as f64 / fingerprint_bytes as f64;
             let cost = |keys: f64| ListCost::of_bare_keys(keys as u64, fingerprint_bytes, limits, queries).unwrap();
             let (shorter, longer) = (cost(keys), cost(keys * growth));
-            prop_assert!(shorter.first_check_bytes() * 100 <= longer.first_check_bytes() * 105, "{shorter:?} {longer:?}");
-            prop_assert!(shorter.memory_bytes * 100 <= longer.memory_bytes * 125, "{shorter:?} {longer:?}");
+            prop_assert!(shorter.first_check_bytes() * 100 <= longer.first_check_bytes() * 110, "{shorter:?} {longer:?}");
+            let memory_percent = if queries == PartQueries::Shared { 150 } else { 200 };
+            prop_assert!(shorter.memory_bytes * 100 <= longer.memory_bytes * memory_percent, "{shorter:?} {longer:?}");
         }
     }
 

@@ -24,8 +24,13 @@ export async function eventually<T>(attempt: () => Promise<T> | T): Promise<T> {
   }
 }
 
+/** Reads in one step. With `$eval`, a navigation between its steps can cause a rejection in Puppeteer that no caller can catch. */
 export function textOf(page: Page, selector: string): Promise<string> {
-  return page.$eval(selector, (element) => element.textContent ?? "");
+  return page.evaluate((selector) => {
+    const element = document.querySelector(selector);
+    if (!element) throw new Error(`the page has no ${selector}`);
+    return element.textContent ?? "";
+  }, selector);
 }
 
 /** In both browsers, every host name leads to loopback. */

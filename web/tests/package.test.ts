@@ -153,8 +153,10 @@ test("with TLS, a reader needs a token or a grant, and is never asked for a cert
     );
 
     const url = `https://${node.webAddress}`;
-    assert.match(await check("phishing.example", url), grants === "[]" ? /credentials|token/ : / is listed$/);
-    assert.match(await check("phishing.example", url, { token: await createToken("reader") }), / is listed$/);
+    const withoutToken = await check("phishing.example", url);
+    assert.match(withoutToken, grants === "[]" ? /credentials|token/ : /^phishing\.example is listed$/);
+    const withToken = await check("phishing.example", url, { token: await createToken("reader") });
+    assert.equal(withToken, "phishing.example is listed");
 
     const asksForCertificate = (address: string): boolean =>
       spawnSync("openssl", ["s_client", "-msg", "-connect", address]).stdout.includes("CertificateRequest");

@@ -32,7 +32,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: worker
-          image: silhouette:0.7.0
+          image: silhouette:0.8.0
           command: [silhouette-graph]
           args:
             - cores

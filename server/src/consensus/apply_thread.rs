@@ -328,7 +328,7 @@ impl BatchChanges {
     }
 }
 
-/// Counts of what a member has applied since it started, for metrics. Clones share the counts.
+/// Counts of what a member has committed and applied since it started, for metrics. Clones share the counts.
 ///
 /// There is no count of published bytes: if all pairs have the same size, it would reveal their number, which the shape
 /// of a round hides.
@@ -336,15 +336,14 @@ impl BatchChanges {
 pub struct AppliedCounts {
     entries: Arc<Mutex<BTreeMap<&'static str, (u64, u64)>>>,
     batches: Histogram,
+    commits: Histogram,
 }
 
 impl Default for AppliedCounts {
     fn default() -> Self {
-        Self {
-            entries: Arc::default(),
-            // 0.5 ms to 8 s, doubling.
-            batches: Histogram::new(exponential_buckets(0.000_5, 2.0, 15)),
-        }
+        // 0.5 ms to 8 s, doubling.
+        let durations = || Histogram::new(exponential_buckets(0.000_5, 2.0, 15));
+        Self { entries: Arc::default(), batches: durations(), commits: durations() }
     }
 }
 
@@ -357,6 +356,11 @@ impl AppliedCounts {
     /// Returns how long batches of entries took, including the write to disk.
     pub fn batches(&self) -> &Histogram {
         &self.batches
+    }
+
+    /// Returns how long this member's proposals took to be committed while it was the leader.
+    pub fn commits(&self) -> &Histogram {
+        &self.commits
     }
 
     /// Counts a command as accepted or rejected.

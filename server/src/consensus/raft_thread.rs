@@ -7,7 +7,7 @@ mod ready;
 mod status;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc,
@@ -107,6 +107,8 @@ pub(super) struct LeaderState {
     term: Option<Term>,
     /// How long each other member has been silent.
     liveness: PeerLiveness,
+    /// The index of each proposal that is not committed yet, and when it was made.
+    uncommitted: VecDeque<(u64, Instant)>,
     /// Rounds whose shredding was proposed. No entry that their keys encrypt may follow.
     shredding: BTreeSet<RoundUid>,
     /// Members to which a snapshot was announced, and when.

@@ -226,6 +226,7 @@ impl State {
     fn save_phase_change(&mut self, uid: RoundUid, changes: &mut Changes) {
         if let Some(round) = self.rounds.get_mut(&uid) {
             round.reserve(&self.cluster.limits);
+            round.is_phase_restored = false;
         }
         self.last_phase_change = changes.index;
         self.save(uid, changes);

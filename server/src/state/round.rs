@@ -25,6 +25,8 @@ pub struct Round {
     pub secret: RoundSecret,
     /// Memory that the round reserves on each member in its phase; derived from its record.
     pub(super) reserved: u64,
+    /// Whether it was read from disk or from a snapshot in its present phase. Only for metrics: members differ in this.
+    pub(super) is_phase_restored: bool,
     /// Published and staged keys of an open round; derived from the chunks. Only the thread that applies entries uses
     /// it, and it has a lock of its own so that this thread can update it while others read the state.
     pub(super) index: Arc<Mutex<KeyIndex>>,
@@ -315,7 +317,7 @@ impl Round {
     /// A round without its reservation and its index.
     pub(super) fn of(record: RoundRecord, secret: RoundSecret) -> Self {
         let (index, totals, staging) = Default::default();
-        let mut round = Self { record, secret, reserved: 0, index, totals, staging };
+        let mut round = Self { record, secret, reserved: 0, is_phase_restored: true, index, totals, staging };
         round.recount();
         round
     }
@@ -335,6 +337,11 @@ impl Round {
 
     pub fn phase(&self) -> &Phase {
         &self.record.phase
+    }
+
+    /// Whether this member found the round in its present phase, on disk or in a snapshot, instead of applying the change.
+    pub fn is_phase_restored(&self) -> bool {
+        self.is_phase_restored
     }
 
     /// The sealing that members are to encode.

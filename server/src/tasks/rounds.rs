@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use crate::{
     consensus::Consensus,
-    ids::{LogIndex, RoundUid},
+    ids::{ClusterTime, LogIndex, RoundUid},
     state::{Phase, State},
     telemetry::Metrics,
 };
@@ -30,7 +30,11 @@ fn record_change(change: Change, metrics: &Metrics) {
         Change::Entered { phase } => metrics.round_changes().entered(phase),
         Change::Failed { stage } => metrics.round_changes().failed(stage),
         Change::Resealed { times } => metrics.round_changes().resealed(times),
-        Change::BecameReady { after } => metrics.observe_seal_to_ready(after),
+        Change::BecameReady { since_start, since_sealing, workers } => {
+            metrics.observe_start_to_ready(since_start);
+            metrics.observe_seal_to_ready(since_sealing);
+            metrics.round_changes().observe_workers(workers);
+        }
     }
 }
 
@@ -48,9 +52,11 @@ enum Change {
     Resealed {
         times: u32,
     },
-    /// It has become Ready, this long after it was sealed, in cluster time.
+    /// It has become Ready with the publications of this many workers. The durations are in cluster time.
     BecameReady {
-        after: Duration,
+        since_start: Duration,
+        since_sealing: Duration,
+        workers: usize,
     },
 }
 
@@ -88,12 +94,17 @@ impl PhaseTracker {
                 changes.push(Change::Resealed { times: reseal - reseals });
             }
             match round.phase() {
-                Phase::Ready(agreed) => {
-                    let after = Duration::from_millis(agreed.ready_at.0.saturating_sub(agreed.sealed_at.0));
-                    changes.push(Change::BecameReady { after });
+                // A snapshot brings rounds that became Ready long ago.
+                Phase::Ready(agreed) if !round.is_phase_restored() => {
+                    let since = |time: ClusterTime| Duration::from_millis(agreed.ready_at.0.saturating_sub(time.0));
+                    changes.push(Change::BecameReady {
+                        since_start: since(round.record.started_at),
+                        since_sealing: since(agreed.sealed_at),
+                        workers: round.record.published.len(),
+                    });
                 }
                 Phase::Failed { .. } => changes.push(Change::Failed { stage: was }),
-                Phase::Open | Phase::Sealed(_) | Phase::Ended { .. } => {}
+                Phase::Open | Phase::Sealed(_) | Phase::Ready(_) | Phase::Ended { .. } => {}
             }
         }
         // This scans all rounds, so it waits until half of them are gone.
@@ -109,8 +120,24 @@ mod tests {
     use super::*;
     use crate::{
         client_api::scenario::Scenario,
+        ids::UploadId,
         state::{Command, ExpectedPhase},
     };
+
+    #[test]
+    fn a_ready_round_is_measured_once_in_cluster_time() {
+        // Each command of a scenario takes a millisecond.
+        let mut scenario = Scenario::new();
+        let mut tracker = PhaseTracker::of(&scenario.state);
+        let uid = scenario.open(1);
+        scenario.publish(uid, UploadId([1; 16]));
+        scenario.ready(uid);
+        let (since_start, since_sealing) = (Duration::from_millis(3), Duration::from_millis(1));
+        let ready = Change::BecameReady { since_start, since_sealing, workers: 1 };
+        assert_eq!(tracker.follow(&scenario.state), [Change::Entered { phase: "ready" }, ready]);
+        scenario.apply(Command::Shred { uid });
+        assert_eq!(tracker.follow(&scenario.state), []);
+    }
 
     #[test]
     fn the_outcome_of_a_round_is_reported_once() {

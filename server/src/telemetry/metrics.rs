@@ -101,6 +101,11 @@ impl Metrics {
         self.durations.syncs.observe(duration.as_secs_f64());
     }
 
+    /// Records the time from starting a round until it became Ready.
+    pub fn observe_start_to_ready(&self, duration: Duration) {
+        self.durations.start_to_ready.observe(duration.as_secs_f64());
+    }
+
     /// Records the time from sealing a round until it became Ready.
     pub fn observe_seal_to_ready(&self, duration: Duration) {
         self.durations.seal_to_ready.observe(duration.as_secs_f64());

@@ -64,9 +64,20 @@ impl RaftThread {
     }
 
     /// Registers a call that waits for the entry at `index`.
-    fn register_call(&self, id: ProposalId, index: u64, call: Call) {
+    fn register_call(&mut self, id: ProposalId, index: u64, call: Call) {
         call.span.in_scope(|| tracing::debug!(index, term = self.node.raft.term, "proposed"));
         self.shared.pending.insert(id, LogIndex(index), call);
+        self.leader_state.uncommitted.push_back((index, Instant::now()));
+    }
+
+    /// Records how long the newly committed proposals took. Once this member has been replaced, their indices may belong
+    /// to the entries of its successor.
+    pub(super) fn observe_commits(&mut self) {
+        let raft = &self.node.raft;
+        let is_committed = |index| raft.state == StateRole::Leader && index <= raft.raft_log.committed;
+        while let Some((_, proposed)) = self.leader_state.uncommitted.pop_front_if(|(index, _)| is_committed(*index)) {
+            self.shared.counts.commits().observe(proposed.elapsed().as_secs_f64());
+        }
     }
 
     fn refuse(&mut self, call: Call, error: ProposeError) {

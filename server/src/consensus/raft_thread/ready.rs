@@ -55,6 +55,7 @@ impl RaftThread {
         }
         self.send(light.take_messages());
         committed.append(&mut light.take_committed_entries());
+        self.observe_commits();
         self.send_to_apply_thread(committed);
         // The order of these conditions matters: a request that is taken but not carried out would block all later
         // ones.

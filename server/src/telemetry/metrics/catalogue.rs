@@ -20,7 +20,7 @@ use crate::{
 const UNITS: [&str; 4] = ["seconds", "bytes", "ratio", "info"];
 
 /// Histograms that count things and therefore have no unit.
-const COUNTING_HISTOGRAMS: [&str; 1] = ["silhouette_pir_pass_queries"];
+const COUNTING_HISTOGRAMS: [&str; 2] = ["silhouette_pir_pass_queries", "silhouette_round_workers"];
 
 /// Sections of the page: a prefix of the metrics' names, the section's title and its introduction, in the page's order.
 const AREAS: [(&str, &str, &str); 22] = [
@@ -28,7 +28,16 @@ const AREAS: [(&str, &str, &str); 22] = [
     ("silhouette_ready", "Node", ""),
     ("silhouette_log_", "Node", ""),
     ("silhouette_raft_", "Raft", "Consensus as this member sees it. Counters start at zero with each process."),
-    ("silhouette_round", "Rounds", "Rounds of the cluster as this member has applied them."),
+    (
+        "silhouette_round",
+        "Rounds",
+        "Rounds of the cluster as this member has applied them. Every member counts every round, so take the `max` of counts\n\
+         over a cluster's nodes, and not their `sum`. For quantiles and averages, you can sum the histograms of all nodes.\n\n\
+         A member adds a round to the histograms when it applies the log entry that makes the round Ready. It leaves out rounds\n\
+         that are already Ready on its disk after a restart, or in a snapshot. Durations are in cluster time, so they are the same\n\
+         on all members, even on one that catches up later. If the leader changes during a round, they lack the time\n\
+         between the old leader's last entry and the election.",
+    ),
     ("silhouette_okvs_", "Encodings", "Creation and storage of encodings."),
     ("silhouette_encoding_", "Encodings", "Creation and storage of encodings."),
     ("silhouette_member_", "Node", ""),
@@ -117,6 +126,12 @@ const ADVICE: &[(&str, &str)] = &[
         "silhouette_raft_snapshots_installed",
         "If a member keeps needing snapshots, it is too slow or `raft.keep_entries` is too low.",
     ),
+    (
+        "silhouette_raft_commit_duration_seconds",
+        "Only the leader records it, so take the `sum` over a cluster's nodes. It leaves out entries that were still \
+         uncommitted when their leader was replaced. If it is far above `silhouette_disk_wal_fsync_duration_seconds`, the \
+         network or the followers are slow.",
+    ),
     ("silhouette_raft_apply_duration_seconds", "Alert: the 99th percentile above 1 s. The disk is slow."),
     (
         "silhouette_raft_log_first_index",
@@ -150,6 +165,12 @@ const ADVICE: &[(&str, &str)] = &[
     (
         "silhouette_encoding_degraded_rounds",
         "Alert: above 0 for minutes. A round is damaged on this member and has not been repaired; check the disk.",
+    ),
+    ("silhouette_round_start_to_ready_seconds", "It includes the wait for the slowest worker."),
+    (
+        "silhouette_round_workers",
+        "Divide the rate of `_sum` by that of `_count` for the average. A round that is sealed early has fewer workers \
+         than it expected.",
     ),
     ("silhouette_round_seal_to_ready_seconds", "The time that workers wait after the last publication."),
     (

@@ -15,10 +15,16 @@ fn long_durations() -> Histogram {
     Histogram::new(exponential_buckets(0.01, 2.0, 15))
 }
 
+/// Buckets for durations that include waiting for workers: 10 ms to 87 minutes, doubling.
+fn round_durations() -> Histogram {
+    Histogram::new(exponential_buckets(0.01, 2.0, 20))
+}
+
 /// Durations of a node's operations.
 #[derive(Debug)]
 pub(super) struct Durations {
     pub(super) syncs: Histogram,
+    pub(super) start_to_ready: Histogram,
     pub(super) seal_to_ready: Histogram,
     pub(super) encodes: Histogram,
 }
@@ -34,6 +40,11 @@ impl Durations {
                 "silhouette_disk_wal_fsync_duration",
                 "Duration of synced database writes",
                 short_durations(),
+            ),
+            start_to_ready: durations(
+                "silhouette_round_start_to_ready",
+                "Time from starting a round until it is Ready",
+                round_durations(),
             ),
             seal_to_ready: durations(
                 "silhouette_round_seal_to_ready",

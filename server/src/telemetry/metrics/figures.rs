@@ -167,6 +167,11 @@ fn encode_applied(applied: &AppliedCounts, out: &mut MetricsEncoder<'_>) -> Resu
     });
     out.counters("silhouette_raft_entries_applied", "Entries applied by this member, by command and outcome", series)?;
     out.write(
+        "silhouette_raft_commit_duration_seconds",
+        "Time from the leader's proposal of an entry until a majority of voters has synced it",
+        applied.commits(),
+    )?;
+    out.write(
         "silhouette_raft_apply_duration_seconds",
         "Time to apply a batch of entries and write the result",
         applied.batches(),

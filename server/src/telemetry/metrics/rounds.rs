@@ -1,8 +1,12 @@
-//! Counts the phase changes of rounds.
+//! Counts the phase changes of rounds, and their workers.
 
 use prometheus_client::{
     encoding::EncodeLabelSet,
-    metrics::{counter::Counter, family::Family},
+    metrics::{
+        counter::Counter,
+        family::Family,
+        histogram::{Histogram, exponential_buckets},
+    },
     registry::Registry,
 };
 
@@ -26,11 +30,15 @@ pub(crate) struct RoundChanges {
     entered: Family<PhaseLabel, Counter>,
     failed: Family<StageLabel, Counter>,
     resealed: Counter,
+    workers: Histogram,
 }
 
 impl RoundChanges {
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let changes = Self { entered: Family::default(), failed: Family::default(), resealed: Counter::default() };
+        // 1 to 1,024, which is the default of `rounds.max_workers`.
+        let workers = Histogram::new(exponential_buckets(1.0, 2.0, 11));
+        let changes =
+            Self { entered: Family::default(), failed: Family::default(), resealed: Counter::default(), workers };
         for phase in PHASES {
             drop(changes.entered.get_or_create(&PhaseLabel { phase }));
         }
@@ -48,6 +56,11 @@ impl RoundChanges {
             "Times that a round was sealed again because members did not agree",
             changes.resealed.clone(),
         );
+        registry.register(
+            "silhouette_round_workers",
+            "Workers that had published to a round when it became Ready",
+            changes.workers.clone(),
+        );
         changes
     }
 
@@ -59,6 +72,11 @@ impl RoundChanges {
     /// Counts a round that failed in a phase.
     pub(crate) fn failed(&self, phase: &'static str) {
         self.failed.get_or_create(&StageLabel { stage: phase }).inc();
+    }
+
+    /// Records the number of workers of a round that became Ready.
+    pub(crate) fn observe_workers(&self, workers: usize) {
+        self.workers.observe(workers as f64);
     }
 
     /// Counts further sealings of a round.

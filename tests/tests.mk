@@ -5,6 +5,7 @@ SILHOUETTE_RELEASED ?= $(CACHE)/released
 export SILHOUETTE_RELEASED
 commit-of = $(shell awk -F '"' '/^const $(1): / { print $$2 }' tests/harness/src/binaries.rs)
 RELEASED_COMMIT := $(call commit-of,RELEASED)
+V0_6_COMMIT := $(call commit-of,V0_6)
 V0_5_COMMIT := $(call commit-of,V0_5)
 V0_4_COMMIT := $(call commit-of,V0_4)
 V0_3_COMMIT := $(call commit-of,V0_3)
@@ -69,13 +70,14 @@ programs-of = $(addprefix $(SILHOUETTE_RELEASED)/$(1)/,silhouette-server silhoue
 
 released-programs: $(call programs-of,$(RELEASED_COMMIT))
 
+V0_6_PROGRAMS := $(call programs-of,$(V0_6_COMMIT))
 V0_5_PROGRAMS := $(call programs-of,$(V0_5_COMMIT))
 V0_4_PROGRAMS := $(call programs-of,$(V0_4_COMMIT))
 V0_3_PROGRAMS := $(call programs-of,$(V0_3_COMMIT))
 V0_2_PROGRAMS := $(call programs-of,$(V0_2_COMMIT))
 V0_1_PROGRAMS := $(SILHOUETTE_RELEASED)/$(V0_1_COMMIT)/silhouette-server
 
-older-programs: $(V0_5_PROGRAMS) $(V0_4_PROGRAMS) $(V0_3_PROGRAMS) $(V0_2_PROGRAMS) $(V0_1_PROGRAMS)
+older-programs: $(V0_6_PROGRAMS) $(V0_5_PROGRAMS) $(V0_4_PROGRAMS) $(V0_3_PROGRAMS) $(V0_2_PROGRAMS) $(V0_1_PROGRAMS)
 
 $(SILHOUETTE_RELEASED)/%/silhouette-server: | setup
 	tests/tools/build-released.sh $* $(@D) silhouettectl silhouette-server

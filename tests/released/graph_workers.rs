@@ -30,7 +30,7 @@ pub(crate) async fn a_released_and_a_current_worker_agree_and_share_a_run(versio
     Ok(())
 }
 
-/// The versions estimate core numbers differently. On a long ring at epsilon 1, a released one finds mostly 1 instead of 2.
+/// A run does not denoise if a worker of 0.6 takes part. On a long ring at epsilon 1, it then finds mostly 1 instead of 2.
 pub(crate) async fn half_finished_core_numbers_continue_and_all_workers_publish_the_same(
     version: Version,
 ) -> Result<()> {
@@ -64,7 +64,8 @@ pub(crate) async fn half_finished_core_numbers_continue_and_all_workers_publish_
         let cores = parties.read("0.csv")?;
         ensure!(cores == parties.read("1.csv")?, "{run}: the workers have different results");
         let right = cores.lines().filter(|line| line.ends_with(",2")).count();
-        ensure!((right > VERTICES / 2) == (run == "current"), "{run}: {right} core numbers are right");
+        let denoises = run == "current" || version != Version::V0_6;
+        ensure!((right > VERTICES / 2) == denoises, "{run}: {right} core numbers are right");
     }
     parties.have_spent(&["p/0.txt", "p/1.txt"], "4")?;
     parties.cluster.passed();

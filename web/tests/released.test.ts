@@ -10,7 +10,7 @@ import { Site } from "../demo/site.js";
 import type { Series, SeriesOptions } from "../src/index.js";
 import { startChromium, unpackRelease } from "./chromium.js";
 
-const RELEASES = ["0.4", "0.5", "0.6"];
+const RELEASES = ["0.4", "0.5", "0.6", "0.7"];
 
 const node = new LocalNode();
 let site: Site;
@@ -105,13 +105,16 @@ test("a page of 0.5 overlooks an exception within a listed domain, and reads the
   assert.deepEqual(await Promise.all(["ads.example", "cdn.ads.example", "news.example"].map(get)), ["", "", null]);
 });
 
-test("a page of 0.6 honours an exception in a list of URLs whose fingerprints were raised", async () => {
-  await node.publish("raised", ["||ads.example^", "@@||cdn.ads.example^"], "--keys=url", "--fingerprint-bytes=5");
-  const get = await open("0.6", "raised");
-  assert.deepEqual(await Promise.all(["https://ads.example/a", "https://cdn.ads.example/a"].map(get)), ["", null]);
-});
+for (const release of ["0.6", "0.7"]) {
+  test(`a page of ${release} honours an exception in a list of URLs whose fingerprints were raised`, async () => {
+    const name = `raised-${release}`;
+    await node.publish(name, ["||ads.example^", "@@||cdn.ads.example^"], "--keys=url", "--fingerprint-bytes=5");
+    const get = await open(release, name);
+    assert.deepEqual(await Promise.all(["https://ads.example/a", "https://cdn.ads.example/a"].map(get)), ["", null]);
+  });
+}
 
-for (const release of ["0.5", "0.6"]) {
+for (const release of ["0.5", "0.6", "0.7"]) {
   test(`a page of ${release} verifies signed lists, whole and in parts, and follows a rollback`, async () => {
     const [name, ownKey, otherKey] = [`signed-${release}`, `own-${release}.key`, `other-${release}.key`];
     await node.control(["cluster", "limits", "max_bytes_per_round=1048576"]);

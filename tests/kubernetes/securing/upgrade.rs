@@ -29,6 +29,12 @@ async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_cert
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "make soak PARTS=released-0.6"]
+async fn a_cluster_of_version_0_6_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
+    is_taken_over(Version::V0_6).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "make soak PARTS=released-0.5"]
 async fn a_cluster_of_version_0_5_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
     is_taken_over(Version::V0_5).await
@@ -68,6 +74,12 @@ async fn is_taken_over(released: Version) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lists_and_mirrors_of_the_latest_release_are_taken_over_without_a_new_flag() -> Result<()> {
     lists_and_mirrors_are_taken_over(Version::Released).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make soak PARTS=released-0.6"]
+async fn the_lists_and_mirrors_of_version_0_6_are_taken_over_without_a_new_flag() -> Result<()> {
+    lists_and_mirrors_are_taken_over(Version::V0_6).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -114,15 +126,15 @@ async fn lists_and_mirrors_are_taken_over(released: Version) -> Result<()> {
 }
 
 /// Lets the released operator publish a list, and returns its entry.
-async fn with_released_list(source: &Source) -> Result<(Fixture, Operator, Value)> {
+async fn with_released_list(released: Version, source: &Source) -> Result<(Fixture, Operator, Value)> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
-    let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
-    fixture.run(Version::Released).await?;
+    let old = Operator::start_version(released, &fixture.namespace, &PACE).await?;
+    fixture.run(released).await?;
     let list = json!({
         "name": "blocklist", "url": source.origin, "schedule": SELDOM, "keys": "Domain", "staleAfterSeconds": 259_200,
     });
     fixture.set_lists(&[&list]).await?;
-    fixture.run_next_pod_with(Version::Released).await?;
+    fixture.run_next_pod_with(released).await?;
     fixture.until_reported("ListsFresh", "Fresh", "").await?;
     fixture.until_suspended(false).await?;
     Ok((fixture, old, list))
@@ -130,8 +142,19 @@ async fn with_released_list(source: &Source) -> Result<(Fixture, Operator, Value
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_of_the_latest_release_gets_no_job_until_its_entry_changes() -> Result<()> {
+    gets_no_job_until_its_entry_changes(Version::Released).await
+}
+
+/// The operator of 0.6 does not record which revision of an entry it has published.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make soak PARTS=released-0.6"]
+async fn a_list_of_version_0_6_gets_no_job_until_its_entry_changes() -> Result<()> {
+    gets_no_job_until_its_entry_changes(Version::V0_6).await
+}
+
+async fn gets_no_job_until_its_entry_changes(released: Version) -> Result<()> {
     let source = Source::start("one.example\ntwo.example\n").await?;
-    let (fixture, mut operator, mut list) = with_released_list(&source).await?;
+    let (fixture, mut operator, mut list) = with_released_list(released, &source).await?;
     fixture.edit(&json!({ "spec": { "mirrors": {} } })).await?;
     let deployments = fixture.namespace.api::<Deployment>();
     let observe = async || {
@@ -141,7 +164,7 @@ async fn a_list_of_the_latest_release_gets_no_job_until_its_entry_changes() -> R
         anyhow::Ok((jobs, mirrors, nodes, fixture.namespace.api::<Pod>().get("demo-0").await?.uid()))
     };
     let before = observe().await?;
-    for version in [Version::Current, Version::Released, Version::Current] {
+    for version in [Version::Current, released, Version::Current] {
         operator.kill()?;
         operator = Operator::start_version(version, &fixture.namespace, &PACE).await?;
         // Each edit proves that the operator has made another pass.
@@ -162,14 +185,24 @@ async fn a_list_of_the_latest_release_gets_no_job_until_its_entry_changes() -> R
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edit_during_the_upgrade_of_the_operator_is_outdated_until_it_is_published() -> Result<()> {
+    an_edit_is_outdated_until_it_is_published(Version::Released).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make soak PARTS=released-0.6"]
+async fn an_edit_during_the_upgrade_from_version_0_6_is_outdated_until_it_is_published() -> Result<()> {
+    an_edit_is_outdated_until_it_is_published(Version::V0_6).await
+}
+
+async fn an_edit_is_outdated_until_it_is_published(released: Version) -> Result<()> {
     let source = Source::start("one.example\ntwo.example\n").await?;
-    let (fixture, old, mut list) = with_released_list(&source).await?;
+    let (fixture, old, mut list) = with_released_list(released, &source).await?;
     old.kill()?;
     list["allow"] = json!(["@@||two.example^"]);
     fixture.set_lists(&[&list]).await?;
     let _operator = fixture.operator(&[]).await?;
     fixture.until_reported("ListsFresh", "Outdated", "").await?;
-    fixture.run_next_pod_with(Version::Released).await?;
+    fixture.run_next_pod_with(released).await?;
     fixture.until_reported("ListsFresh", "Fresh", "").await?;
     fixture.passed();
     Ok(())

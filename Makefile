@@ -262,7 +262,7 @@ mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/s
 
 ##@ Benchmarks
 .PHONY: bench bench-release bench-okvs bench-pir bench-scan bench-system bench-lists bench-large bench-mirrors bench-readers
-.PHONY: bench-checks bench-builds bench-limits loadtest profile
+.PHONY: bench-checks bench-rounds bench-builds bench-limits loadtest profile
 
 # All measurements go to one report; the manual's tables of performance are written from it.
 REPORT := $(TARGET)/bench/report.json
@@ -280,9 +280,15 @@ OLD_COMMIT := $(if $(RELEASE),$(call commit-of,V$(subst .,_,$(RELEASE))),$(RELEA
 OLD_BUILD = $(CACHE)/optimised/$(OLD_COMMIT)-$(word 2,$(shell rustc --version))
 BUILDS = "$(or $(OLD),$(OLD_BUILD))" "$(or $(NEW),$(BIN))"
 COMPARE_CHECKS = python3 bench/release/checks.py $(BUILDS) --report "$(REPORT)"
+# Cargo runs a benchmark in its package's folder, so the paths must be absolute.
+COMPARE_ROUNDS = $(CLUSTERS) last-release "$$(realpath "$(or $(OLD),$(OLD_BUILD))")" "$$(realpath "$(or $(NEW),$(BIN))")"
 
 bench-release: bench-builds ## Fail above 1.25 times the last release's processor time (RELEASE=0.4; built programs: OLD=FOLDER NEW=FOLDER)
-	python3 bench/release/compare.py $(BUILDS); status=$$?; $(COMPARE_CHECKS) && exit $$status
+	status=0; python3 bench/release/compare.py $(BUILDS) || status=$$?; $(COMPARE_ROUNDS) || status=$$?; \
+		$(COMPARE_CHECKS) && exit $$status
+
+bench-rounds: bench-builds ## Measure only small rounds beside the last release, alone and 32 at once
+	$(COMPARE_ROUNDS)
 
 bench-checks: SIZE := 1e6
 bench-checks: bench-builds ## Measure only the throughput and latency of checks beside the last release (SIZE=1e8)

@@ -12,8 +12,8 @@ use anyhow::{Context as _, Result};
 
 use crate::{
     parts::{
-        AGENT, BROWSER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DOMAINS, ETCD, GIGABYTE, LARGE_LIST, MIRRORS,
-        PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
+        AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DOMAINS, ETCD, GIGABYTE,
+        LARGE_LIST, MIRRORS, PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
     },
     plot::{Bar, ratios},
     report::{Report, Row},
@@ -28,16 +28,20 @@ const README: &str = "README.md";
 
 /// The rows of the README: their part and name, and their wording there.
 const HEADLINES: [(&str, &str, &str); 10] = [
-    (DOMAINS, "a new client checks a URL against a million domains", "traffic of a first check, a million domains"),
-    (SIZING, "1,000,000,000 keys: first lookup", "traffic of a first check, a billion hashes"),
-    (CHECKS, "latency of a further check, at a URL", "latency of a further check, a million hashes"),
-    (CHECKS, "throughput per server core, 16 callers", "throughput per core under load, a million hashes"),
-    (SIZING, "1,000,000,000 keys: lookups per second and core", "checks per second and core, a billion hashes"),
-    (PEERS, "a first lookup in a million pairs: traffic", "traffic of a first lookup, a million pairs"),
-    (PEERS, "a lookup in a million pairs: the node's time", "the server's time for that lookup"),
-    (PEERS, "a first lookup in 65,536 pairs: traffic", "traffic of a first lookup, 65,536 pairs"),
-    (PEERS, "a further lookup in 65,536 pairs: traffic", "traffic of a further lookup, 65,536 pairs"),
-    (ETCD, "a round of 4 workers with 250 pairs each", "a round of 4 workers with 250 pairs each"),
+    (CAPACITY, "prepare 2^20 x 8 B", "encoding a round of a million pairs"),
+    (PEERS, "a lookup in a million pairs: the node's time", "a private lookup in a million pairs: the node's time"),
+    (PEERS, "a first lookup in a million pairs: traffic", "a first private lookup in a million pairs: traffic"),
+    (PEERS, "a first lookup in 65,536 pairs: traffic", "a first private lookup in 65,536 pairs: traffic"),
+    (PEERS, "a further lookup in 65,536 pairs: traffic", "each further one: traffic"),
+    (BUSY_CLUSTER, "throughput, without lookups", "throughput, with 32 rounds of ten workers at once"),
+    (ETCD, "a round of 4 workers with 250 pairs each", "a lone round of 4 workers with 250 pairs each"),
+    (ETCD, "the leader is killed, until the next publication is durable", "failover after the leader is killed"),
+    (
+        DOMAINS,
+        "a new client checks a URL against a million domains",
+        "a first check against a million domains: traffic",
+    ),
+    (SIZING, "1,000,000,000 keys: first lookup", "a first check against a billion hashes: traffic"),
 ];
 
 /// Adds the report's figures to those of the repository in `root`, and writes its pages.
@@ -63,8 +67,8 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     fill(&root.join(SIZING_PAGE), &sizing)?;
 
     let cores = (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"]));
-    let comparisons =
-        [by_size("downloads", tables::DOWNLOADS), beside_peers(PEERS), alone(GIGABYTE), beside_peers(ETCD), cores];
+    let mut comparisons = vec![by_size("downloads", tables::DOWNLOADS), alone(GIGABYTE), cores];
+    comparisons.extend([PEERS, ETCD, BUSY_CLUSTER].map(beside_peers));
     fill(&root.join(COMPARISONS_PAGE), &comparisons)?;
 
     let mut large_lists = part(LARGE_LIST);
@@ -81,7 +85,7 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     let headlines = HEADLINES.iter().filter_map(|(name, work, wording)| {
         let row = part(name).into_iter().find(|row| row.name == *work)?;
         // The README compares with other products, and not with the last release.
-        let beside = row.beside.clone().filter(|_| [PEERS, ETCD].contains(name));
+        let beside = row.beside.clone().filter(|_| [PEERS, ETCD, BUSY_CLUSTER].contains(name));
         Some(Row { name: (*wording).to_owned(), beside, ..row.clone() })
     });
     fill(&root.join(README), &[("figures", tables::headlines(&headlines.collect::<Vec<_>>()))])?;

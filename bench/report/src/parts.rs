@@ -20,6 +20,8 @@ pub const PEERS: &str = "peers";
 pub const GIGABYTE: &str = "gigabyte";
 /// Rounds and failover beside etcd. In each row, less is better.
 pub const ETCD: &str = "etcd";
+/// 32 small rounds at once, beside etcd.
+pub const BUSY_CLUSTER: &str = "busy-cluster";
 /// The scan beside a plain read of memory.
 pub const SCAN: &str = "scan";
 /// Several mirrors beside one.
@@ -38,7 +40,7 @@ pub const CAPACITY: &str = "capacity";
 pub const CORES: &str = "cores";
 
 /// The parts whose rows are kept in `bench/figures.json`.
-pub const PUBLISHED: [&str; 18] = [
+pub const PUBLISHED: [&str; 19] = [
     CHECKS,
     BROWSER,
     SIZING,
@@ -49,6 +51,7 @@ pub const PUBLISHED: [&str; 18] = [
     PEERS,
     GIGABYTE,
     ETCD,
+    BUSY_CLUSTER,
     SCAN,
     MIRRORS,
     CROWDS,

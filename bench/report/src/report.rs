@@ -141,6 +141,12 @@ impl Row {
         self
     }
 
+    /// Replaces the ratio of the two medians, such as by the median ratio of alternating pairs.
+    #[must_use]
+    pub fn with_ratio(self, ratio: f64) -> Self {
+        Self { ratio: Some(rounded(ratio)), ..self }
+    }
+
     /// Fails the run unless our figure is within the bound.
     #[must_use]
     pub fn guard(self, bound: Bound) -> Self {

@@ -7,6 +7,7 @@ mod messages;
 use std::{
     collections::HashMap,
     fs::File,
+    iter,
     net::{IpAddr, SocketAddr, TcpListener},
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -26,6 +27,8 @@ use tonic::{
     codegen::http::uri::PathAndQuery,
     transport::{Channel, Endpoint},
 };
+
+use crate::rounds;
 
 const NODES: usize = 3;
 /// Workers share this many connections, as ours do.
@@ -73,6 +76,10 @@ impl Etcd {
             .stdout(Stdio::null())
             .stderr(File::create(self.folder.path().join(format!("{name}.log")))?);
         Process::spawn(&mut command)
+    }
+
+    pub(crate) fn process_ids(&self) -> Vec<u32> {
+        self.processes.iter().map(Process::id).collect()
     }
 
     /// Waits until all nodes know the same leader, and returns its index.
@@ -146,7 +153,7 @@ pub(crate) struct Watch(Streaming<WatchResponse>);
 
 impl Watch {
     /// Waits for this many values, and returns them by their keys.
-    pub(crate) async fn collect(mut self, values: usize) -> Result<HashMap<Vec<u8>, Vec<u8>>> {
+    pub(crate) async fn collect(&mut self, values: usize) -> Result<HashMap<Vec<u8>, Vec<u8>>> {
         let mut found = HashMap::new();
         while found.len() < values {
             let events = self.0.message().await?.context("the watch has ended")?.events;
@@ -154,6 +161,25 @@ impl Watch {
         }
         Ok(found)
     }
+}
+
+/// A worker's keys and values as one value for etcd, each key after its length.
+pub(crate) fn packed(pairs: &[(Vec<u8>, Vec<u8>)]) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for (key, value) in pairs {
+        bytes.push(key.len() as u8);
+        bytes.extend_from_slice(key);
+        bytes.extend_from_slice(value);
+    }
+    bytes
+}
+
+/// The keys and values that were [packed].
+pub(crate) fn unpacked(mut bytes: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    iter::from_fn(move || {
+        let length = usize::from(*bytes.split_off_first()?);
+        bytes.split_off(..length).zip(bytes.split_off(..rounds::VALUE_BYTES as usize))
+    })
 }
 
 async fn connect(endpoint: &str) -> Result<Grpc<Channel>> {

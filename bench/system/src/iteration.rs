@@ -94,7 +94,7 @@ async fn their_step(etcd: &Etcd, parts: &[Arc<Partition>], step: usize) -> Resul
     let values: Vec<_> = parts.iter().map(|part| part.degrees()).collect();
     let begun = Instant::now();
     let watches = try_join_all((0..WORKERS).map(async |worker| etcd.watch(&round(step), worker).await)).await?;
-    let readers = watches.into_iter().zip(parts.iter().cloned()).map(|(watch, part)| {
+    let readers = watches.into_iter().zip(parts.iter().cloned()).map(|(mut watch, part)| {
         tokio::spawn(async move {
             let found = watch.collect(WORKERS).await?;
             let array = |owner| found[format!("{}/{owner}/0", round(step)).as_bytes()].as_chunks().0;

@@ -1,6 +1,7 @@
 //! `silhouette-bench-system`: measures clusters of real nodes on loopback, beside etcd. `make bench` and `make loadtest`
 //! run it.
 
+mod busy_cluster;
 mod check_costs;
 mod cores;
 mod crowds;
@@ -9,6 +10,7 @@ mod failover;
 mod growth;
 mod hashed_lists;
 mod iteration;
+mod last_release;
 mod levels;
 mod limits;
 mod load;
@@ -59,7 +61,7 @@ struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Everything but the load test.
+    /// Everything but the load test and the comparison with a release.
     All {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
@@ -81,6 +83,18 @@ enum Benchmark {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
     },
+    /// 32 small rounds at once, with private lookups, beside etcd.
+    BusyCluster {
+        #[arg(long, value_name = "FILE")]
+        etcd: PathBuf,
+    },
+    /// Small rounds, alone and 32 at once, beside an earlier release.
+    LastRelease {
+        /// The folder with the release's optimised programs.
+        old: PathBuf,
+        /// The folder with the programs to judge.
+        new: PathBuf,
+    },
     /// A step of a graph computation, beside the same with etcd.
     Step {
         #[arg(long, value_name = "FILE")]
@@ -88,7 +102,7 @@ enum Benchmark {
     },
     /// Costs with many waiting workers, and with many kept rounds.
     Growth,
-    /// The syncs of a small round.
+    /// The syncs and threads of a small round.
     Syncs,
     /// 2^24 pairs, after raising the limits under load.
     Large,
@@ -154,6 +168,7 @@ impl Benchmark {
         let keys = parse_keys(MEDIUM_KEYS)?;
         let mut all = vec![
             Self::Publish { etcd: etcd.clone() },
+            Self::BusyCluster { etcd: etcd.clone() },
             Self::Step { etcd: etcd.clone() },
             Self::Growth,
             Self::Syncs,
@@ -180,6 +195,8 @@ impl Benchmark {
     async fn measure(&self, report: &mut Report, graph: Option<&Path>) -> Result<()> {
         match self {
             Self::Publish { etcd } => publishing::measure(report, etcd).await,
+            Self::BusyCluster { etcd } => busy_cluster::measure(report, etcd).await,
+            Self::LastRelease { old, new } => last_release::measure(report, old, new).await,
             Self::Step { etcd } => iteration::measure(report, etcd).await,
             Self::Cores => cores::measure(report, graph).await,
             Self::Parties => parties::measure(report, graph.context("name a graph with --graph")?).await,

@@ -13,7 +13,7 @@ use silhouette_report::{
 };
 
 use crate::{
-    etcd::Etcd,
+    etcd::{Etcd, packed},
     rounds::{VALUE_BYTES, Workers, cluster, median, medians_in_turns, parts, secured_cluster},
     turns::beside_etcd,
 };
@@ -80,7 +80,7 @@ impl Work {
             let begun = Instant::now();
             let watch = if self.until == Until::Ready { Some(etcd.watch(&round, 0).await?) } else { None };
             let values = etcd.publish(&round, parts.into_iter().map(|part| move || packed(&part))).await?;
-            if let Some(watch) = watch {
+            if let Some(mut watch) = watch {
                 watch.collect(values).await?;
             }
             Ok(begun.elapsed().as_secs_f64())
@@ -89,17 +89,6 @@ impl Work {
         cluster.passed();
         Ok((row, median(to_ready.into_inner())))
     }
-}
-
-/// A worker's keys and values as one value for etcd, each key after its length.
-fn packed(pairs: &[(Vec<u8>, Vec<u8>)]) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    for (key, value) in pairs {
-        bytes.push(key.len() as u8);
-        bytes.extend_from_slice(key);
-        bytes.extend_from_slice(value);
-    }
-    bytes
 }
 
 /// The least time in which this machine's cores could make the encoding, the matrix and the hint on every node.

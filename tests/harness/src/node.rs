@@ -34,6 +34,8 @@ pub struct Node {
     machine: Option<Machine>,
     environment: Vec<(String, String)>,
     version: Version,
+    /// A server to run instead of that version's.
+    program: Option<PathBuf>,
     is_mirror: bool,
     launcher: Vec<String>,
     credentials: Option<PathBuf>,
@@ -58,6 +60,7 @@ impl Node {
             machine: None,
             environment,
             version: Version::Current,
+            program: None,
             is_mirror: false,
             launcher,
             credentials: None,
@@ -108,6 +111,11 @@ impl Node {
     /// Runs this version of the server from its next start on.
     pub fn change_version(&mut self, version: Version) {
         self.version = version;
+    }
+
+    /// Runs this build of the server from its next start on.
+    pub fn run_program(&mut self, server: &Path) {
+        self.program = Some(server.to_owned());
     }
 
     /// Writes its configuration file; it is read at the next start.
@@ -189,7 +197,7 @@ impl Node {
 
     fn command(&self) -> Result<Command> {
         let log = OpenOptions::new().create(true).append(true).open(self.log_file()).context("cannot open a log")?;
-        let server = self.version.program("silhouette-server")?;
+        let server = self.program.clone().map_or_else(|| self.version.program("silhouette-server"), Ok)?;
         // Launchers `exec` the server, so the process id is the server's.
         let mut command = match (&self.machine, self.launcher.split_first()) {
             (None, None) => Command::new(server),

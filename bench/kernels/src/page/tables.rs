@@ -38,7 +38,9 @@ fn ours(row: &Row) -> String {
 
 /// The peer's name and figure, which is bold if it beats ours.
 fn peer(row: &Row) -> String {
-    let emphasis = if row.peer < row.ours { "**" } else { "" };
+    let is_rate = row.unit.ends_with("/s");
+    let peer_wins = if is_rate { row.peer > row.ours } else { row.peer < row.ours };
+    let emphasis = if peer_wins { "**" } else { "" };
     let named = |name| format!("{name}: {emphasis}{}{emphasis}", with_unit(row.peer, &row.unit));
     row.beside.as_ref().map(named).unwrap_or_default()
 }
@@ -203,6 +205,13 @@ pub(super) fn capacities(rows: &[&Row]) -> Result<String> {
 mod tests {
     use super::*;
     use crate::report::Bound;
+
+    #[test]
+    fn a_peer_is_bold_if_it_takes_less_time_or_has_a_higher_rate() {
+        let is_bold = |unit, theirs| peer(&Row::new("part", "name", unit, 10.0).beside("etcd", theirs)).contains("**");
+        assert_eq!([is_bold("ms", 5.0), is_bold("ms", 20.0)], [true, false]);
+        assert_eq!([is_bold("rounds/s", 5.0), is_bold("rounds/s", 20.0)], [false, true]);
+    }
 
     #[test]
     fn the_manual_names_exactly_the_missed_targets() {

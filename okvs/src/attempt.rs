@@ -2,9 +2,7 @@
 
 use std::{
     ops::Range,
-    panic,
     sync::{Mutex, PoisonError},
-    thread,
 };
 
 use crate::{
@@ -22,6 +20,7 @@ use crate::{
     solve::{Arena, Dimensions, FreeCells, Rows},
     split::{Pairs, Split},
     system::{ShardSystem, Values},
+    threads::in_parallel,
 };
 
 /// Why an attempt failed. If several shards fail, the smallest value is reported, so that the result does not depend on
@@ -69,13 +68,9 @@ impl Attempt<'_> {
                 least_failure = [least_failure, result.err()].into_iter().flatten().min();
             }
         };
-        let failures = thread::scope(|scope| {
-            let workers: Vec<_> = (0..threads.min(job_count(shape, threads))).map(|_| scope.spawn(work)).collect();
-            let results = workers.into_iter().map(thread::ScopedJoinHandle::join);
-            results.filter_map(|result| result.unwrap_or_else(|panic| panic::resume_unwind(panic))).min()
-        });
+        let failures = in_parallel(0..threads.min(job_count(shape, threads)), |_| work());
         drop(queue);
-        failures.map_or(Ok(cells), Err)
+        failures.into_iter().flatten().min().map_or(Ok(cells), Err)
     }
 
     fn solve(

@@ -56,6 +56,7 @@ pub(crate) mod simd;
 mod solve;
 mod split;
 mod system;
+mod threads;
 
 pub use capacity::{FAILURE_BITS, MAX_ATTEMPTS, MAX_CAPACITY, MIN_CAPACITY, ShapeError, public_capacity};
 pub use encode::{EncodeError, encode};
@@ -70,6 +71,9 @@ pub use shape::{MIN_PAIRS_PER_SHARD, Shape};
 pub use simd::limit_vectors;
 #[doc(hidden)]
 pub use simd::may_use_vectors;
+/// For `silhouette-pir` and the server, which divide their parts of an encoding's work alike.
+#[doc(hidden)]
+pub use threads::in_parallel;
 
 #[cfg(test)]
 mod obliviousness;

@@ -4,7 +4,6 @@
 //! by shard in pieces that fit into a core's cache. The pairs of a shard are then in a few contiguous runs.
 
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 
 use zeroize::{Zeroize, Zeroizing};
 
@@ -12,6 +11,7 @@ use crate::digest::Digest;
 use crate::layout::RowLayout;
 use crate::probe::Parameters;
 use crate::simd::ExecutionOptions;
+use crate::threads::in_parallel;
 
 /// Number of pairs per piece: a megabyte of digests.
 const PIECE_PAIRS: usize = 1 << 16;
@@ -109,11 +109,7 @@ impl Split {
                 piece.group(pairs, &digests, rows);
             }
         };
-        thread::scope(|scope| {
-            for _ in 0..execution.threads.get().min(pieces) {
-                scope.spawn(work);
-            }
-        });
+        in_parallel(0..execution.threads.get().min(pieces), |_| work());
         split
     }
 

@@ -13,11 +13,10 @@ use std::{
     fmt,
     num::NonZeroUsize,
     ops::{Deref, DerefMut, Range},
-    thread,
 };
 
 use memmap2::MmapMut;
-use silhouette_okvs::{Encoding, HashSeed};
+use silhouette_okvs::{Encoding, HashSeed, in_parallel};
 
 use crate::{
     arithmetic::{Arithmetic, Task},
@@ -52,13 +51,10 @@ impl Database {
         let instructions = Instructions::detect();
         let mut cells = Memory::zeroed(plan.matrix_bytes() as usize);
         let run = plan.columns().div_ceil(TILE_COLUMNS).div_ceil(threads.get());
-        thread::scope(|scope| {
-            for (tiles, first) in as_quads_mut(&mut cells).chunks_mut(run * plan.quads()).zip((0..).step_by(run)) {
-                scope.spawn(move || {
-                    let first_column = first * TILE_COLUMNS;
-                    instructions.run(LayOut { encoding, first_column, matrix: tiles, quads: plan.quads() });
-                });
-            }
+        let runs = as_quads_mut(&mut cells).chunks_mut(run * plan.quads()).zip((0..).step_by(run));
+        in_parallel(runs, |(tiles, first)| {
+            let first_column = first * TILE_COLUMNS;
+            instructions.run(LayOut { encoding, first_column, matrix: tiles, quads: plan.quads() });
         });
         let hash_seed = *encoding.parameters().hash_seed();
         let small_hint = match plan.hint_size() {

@@ -5,9 +5,10 @@
 //! ([`ring_packing`](crate::ring_packing)). Both depend only on the encoding, so a node that has lost a hint can compute
 //! it again.
 
-use std::{fmt, num::NonZeroUsize, thread};
+use std::{fmt, num::NonZeroUsize};
 
 use blake3::Hasher;
+use silhouette_okvs::in_parallel;
 use thiserror::Error;
 
 use crate::{
@@ -62,15 +63,12 @@ impl Database {
     /// Returns the words of the full hint before rounding.
     fn full_hint(&self, threads: NonZeroUsize) -> Vec<u32> {
         let plan = self.plan();
-        let columns = &HintColumns::new(Instructions::detect(), self.hash_seed(), plan.rows());
-        let tiles: &Vec<_> = &self.tiles().collect();
+        let columns = HintColumns::new(Instructions::detect(), self.hash_seed(), plan.rows());
+        let tiles: Vec<_> = self.tiles().collect();
         let mut words = vec![0; plan.columns() * DIMENSION];
         let run = plan.columns().div_ceil(threads.get()).next_multiple_of(LANES);
-        thread::scope(|scope| {
-            for (words, first) in words.chunks_mut(run * DIMENSION).zip((0..).step_by(run)) {
-                scope.spawn(move || columns.compute(tiles, first, words));
-            }
-        });
+        let runs = words.chunks_mut(run * DIMENSION).zip((0..).step_by(run));
+        in_parallel(runs, |(words, first)| columns.compute(&tiles, first, words));
         words
     }
 }

@@ -1,9 +1,9 @@
 //! The plan of a round: the number of shards and the noise parameters, and how clients look up keys. It depends only on
 //! public numbers and is the same on every machine.
 
-use std::{num::NonZeroUsize, ops::Range, panic::resume_unwind, thread};
+use std::{num::NonZeroUsize, ops::Range};
 
-use silhouette_okvs::{Encoding, RowLayout, Shape, ShapeError};
+use silhouette_okvs::{Encoding, RowLayout, Shape, ShapeError, in_parallel};
 use thiserror::Error;
 
 use crate::{
@@ -352,13 +352,9 @@ fn greatest_squares(encoding: &Encoding, threads: NonZeroUsize) -> u128 {
 pub(crate) fn column_squares(encoding: &Encoding, threads: NonZeroUsize) -> Vec<u64> {
     let rows = encoding.parameters().shape().rows_per_shard() as usize;
     let run = rows.div_ceil(threads.get());
-    let columns: Option<Vec<u64>> = thread::scope(|scope| {
-        let runs = (0..rows).step_by(run).map(|first| first..rows.min(first + run));
-        let adding: Vec<_> = runs.map(|rows| scope.spawn(move || squares(encoding, &rows))).collect();
-        let sums = adding.into_iter().map(|run| run.join().unwrap_or_else(|panic| resume_unwind(panic)));
-        sums.reduce(|sums, more| sums.into_iter().zip(more).map(|(sum, more)| sum + more).collect())
-    });
-    columns.unwrap_or_default()
+    let runs = (0..rows).step_by(run).map(|first| first..rows.min(first + run));
+    let sums = in_parallel(runs, |rows| squares(encoding, &rows)).into_iter();
+    sums.reduce(|sums, more| sums.into_iter().zip(more).map(|(sum, more)| sum + more).collect()).unwrap_or_default()
 }
 
 /// Returns the sums of squares of all columns over some rows.

@@ -36,9 +36,9 @@
 //! in magnitude, and takes two rows of signed bytes, which meet the words `y` and `256 y`. A thread packs one group at a
 //! time, so the full hint never exists as a whole.
 
-use std::{num::NonZeroUsize, thread};
+use std::num::NonZeroUsize;
 
-use silhouette_okvs::HashSeed;
+use silhouette_okvs::{HashSeed, in_parallel};
 
 use crate::{
     arithmetic::{Arithmetic, LANES, Lanes, Point, Task, product},
@@ -74,15 +74,11 @@ impl Packing {
         matrix: &mut [Quad],
         threads: NonZeroUsize,
     ) -> Self {
-        let packer = &Packer::new(instructions, plan, seed);
+        let packer = Packer::new(instructions, plan, seed);
         let mut packing = Self::zero(plan);
         let mut groups = packing.groups(plan, matrix);
         let run = groups.len().div_ceil(threads.get());
-        thread::scope(|scope| {
-            for groups in groups.chunks_mut(run) {
-                scope.spawn(move || packer.pack(groups));
-            }
-        });
+        in_parallel(groups.chunks_mut(run), |groups| packer.pack(groups));
         packing
     }
 

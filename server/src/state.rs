@@ -68,8 +68,6 @@ pub struct State {
     lookup: Lookup,
     /// Volatile: a restored state has applied nothing.
     last_applied: LogIndex,
-    /// Index of the last entry that changed the phase of a round; volatile as well.
-    last_phase_change: LogIndex,
 }
 
 /// The state without its rounds, as it is stored.
@@ -140,18 +138,12 @@ impl State {
             revoked: RevokedEntries::default(),
             lookup: Lookup::default(),
             last_applied: LogIndex(0),
-            last_phase_change: LogIndex(0),
         }
     }
 
     /// Index of the last entry applied since this state was created, bootstrapped or restored; 0 before the first.
     pub fn last_applied(&self) -> LogIndex {
         self.last_applied
-    }
-
-    /// Like [`State::last_applied`], but only for entries that changed the phase of a round.
-    pub fn last_phase_change(&self) -> LogIndex {
-        self.last_phase_change
     }
 
     /// Cluster time of the last entry.

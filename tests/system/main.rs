@@ -40,6 +40,7 @@ mod histories_are_linearizable;
 mod late_members_get_the_encoding;
 mod limits_are_enforced;
 mod many_clients_at_once;
+mod many_rounds_at_once;
 mod members_find_each_other;
 mod membership_changes_are_atomic;
 mod mirrors_serve_what_the_cluster_confirms;

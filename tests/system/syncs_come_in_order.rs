@@ -116,12 +116,20 @@ fn files_are_synced_before_and_after_their_rename(calls: &[Call<'_>]) -> Result<
     let renames = calls.iter().enumerate().filter(|(_, call)| call.action == Rename && !call.path.starts_with("db"));
     ensure!(renames.clone().count() >= 3, "the identity, the encoding and the hint were not all renamed");
     for (index, Call { path, .. }) in renames {
-        let (before, after) = neighbours(calls, index);
+        let (before, _) = neighbours(calls, index);
         ensure!(before.is_some_and(|call| call.is(Sync, path)), "{} is renamed after {before:?}", path.display());
-        let directory = path.parent().context("a file is in a directory")?;
-        ensure!(after.is_some_and(|call| call.is(Sync, directory)), "{} is renamed before {after:?}", path.display());
+        ensure!(is_rename_synced(calls, index), "the new name of {} is not synced", path.display());
     }
     Ok(())
+}
+
+/// Whether the thread of a rename goes on to sync the directory. Before that, it may only write further files of encodings,
+/// which share the sync.
+fn is_rename_synced(calls: &[Call<'_>], index: usize) -> bool {
+    let rename = &calls[index];
+    let is_unfinished = |call: &Call<'_>| call.path.extension().is_some_and(|end| end == "unfinished");
+    let next = calls[index + 1..].iter().find(|call| call.thread == rename.thread && !is_unfinished(call));
+    next.zip(rename.path.parent()).is_some_and(|(next, directory)| next.is(Sync, directory))
 }
 
 fn a_key_is_synced_when_it_is_made_and_overwritten_before_it_is_unlinked(calls: &[Call<'_>], key: &Path) -> Result<()> {
@@ -164,7 +172,7 @@ fn the_watermark_follows_the_sync_of_the_log(calls: &[Call<'_>]) -> Result<()> {
 fn an_encoding_is_reported_once_its_files_and_the_sealing_are_synced(calls: &[Call<'_>], report: &str) -> Result<()> {
     let before = &calls[..position(calls, |call| call.sends(report))?];
     let synced = before.iter().enumerate().filter(|(index, call)| {
-        call.action == Rename && call.path.starts_with("encodings") && neighbours(before, *index).1.is_some()
+        call.action == Rename && call.path.starts_with("encodings") && is_rename_synced(before, *index)
     });
     ensure!(synced.count() == 2, "the encoding is reported before both of its files are synced");
     phase_is_synced(before, "Sealed").context("before the encoding is reported")

@@ -227,6 +227,11 @@ impl Caller {
         Err(ApiError::Forbidden { why })
     }
 
+    /// Whether [`Caller::check_budget`] depends on the rounds that exist.
+    pub(crate) fn has_share(&self) -> bool {
+        self.grants().iter().any(|grant| grant.open_rounds.is_some() || grant.memory.is_some())
+    }
+
     /// Fails if a new round would exceed the memory budget or the share of rounds of every grant that covers it.
     pub(crate) fn check_budget(
         &self,

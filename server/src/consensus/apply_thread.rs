@@ -142,7 +142,7 @@ impl ApplyThread {
         let state = shared.state.read();
         changed.save(&state, &mut batch)?;
         batch.write(&state, &self.applied)?;
-        shared.ready_rounds.update(&state, changed.whole);
+        shared.ready_rounds.update(&state, changed.whole.iter().copied());
         if changed.has_revoked {
             shared.revoked.send_replace(Arc::clone(state.revoked()));
         }
@@ -151,12 +151,23 @@ impl ApplyThread {
         shared.backlog.remove(bytes);
         // Every start draws a new uid, and its key is created with the log entry. Without this, keys of refused starts
         // would accumulate.
-        refused_starts.into_iter().try_for_each(|uid| shared.store.discard_key(uid))?;
+        shared.store.discard_keys(&refused_starts)?;
         if members_changed {
             self.members_changed()?;
         }
+        self.wake_watches(&changed);
         self.report(answers, changed.shredded);
         Ok(())
+    }
+
+    /// A fenced member wakes all watches, so that they end and their clients ask another member.
+    fn wake_watches(&self, changed: &BatchChanges) {
+        let signals = &self.shared.round_signals;
+        if self.shared.store.fence().is_some() {
+            return signals.all();
+        }
+        changed.whole.iter().for_each(|uid| signals.milestone(*uid));
+        changed.publications.keys().for_each(|uid| signals.publication(*uid));
     }
 
     /// Does work on the key indexes. This is the only thread that writes the state, so its read lock delays no reader.
@@ -172,8 +183,6 @@ impl ApplyThread {
     fn report(&self, answers: Vec<Answer>, shredded: Vec<RoundUid>) {
         let index = LogIndex(self.applied.index);
         self.shared.applied.send_replace(index);
-        let latest = self.shared.state.read().last_phase_change();
-        self.shared.phase_changed.send_if_modified(|known| std::mem::replace(known, latest) != latest);
         let leader = self.shared.status.borrow().leader.filter(|leader| *leader != self.shared.member);
         let mut calls = Vec::new();
         let mut failed_calls = 0;
@@ -240,11 +249,11 @@ impl ApplyThread {
     }
 
     fn destroy(&self, rounds: &[RoundUid]) -> Result<(), StorageError> {
+        self.shared.store.shred(rounds)?;
         for uid in rounds {
-            self.shared.store.shred(*uid)?;
             tracing::info!(round = %uid, "destroyed the key of a shredded round");
-            self.shared.keys_destroyed.send_modify(|count| *count += 1);
         }
+        self.shared.keys_destroyed.send_modify(|count| *count += rounds.len() as u64);
         Ok(())
     }
 
@@ -259,6 +268,8 @@ impl ApplyThread {
             self.shared.status.send_modify(|status| status.removed = true);
         }
         self.update_peers();
+        // The watches of a removed member have to end, and a snapshot may have changed any round.
+        self.shared.round_signals.all();
         Ok(())
     }
 
@@ -315,7 +326,7 @@ impl BatchChanges {
         if self.has_revoked {
             batch.save_revoked(state)?;
         }
-        for (uid, workers) in std::mem::take(&mut self.publications) {
+        for (&uid, workers) in &self.publications {
             match state.live_round(uid) {
                 Some(round) if state.supports(Feature::Journal) && !self.whole.contains(&uid) => {
                     batch.save_publications(round, workers)?;

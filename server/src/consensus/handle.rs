@@ -14,7 +14,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tonic::Status;
 
 use super::{
-    AppliedCounts, ProposeError, RaftStatus, ReadyRound,
+    AppliedCounts, ProposeError, RaftStatus, ReadyRound, RoundChanges,
     backpressure::ByteBudget,
     log::{ProposalIds, encode_command},
     messages::{Input, Inputs, Proposal, Shared, Urgency},
@@ -274,9 +274,10 @@ impl Consensus {
         syncing.map_err(|error| StorageError::file("sync", "db")(error.into()))?
     }
 
-    /// Changes whenever an applied entry has changed the phase of a round, which few entries do.
-    pub(crate) fn phase_changed(&self) -> watch::Receiver<LogIndex> {
-        self.inner.shared.phase_changed.subscribe()
+    /// Watches the entries that change a round. A snapshot and a change of the members count for every round, and so does each
+    /// entry on a fenced member.
+    pub(crate) fn round_changes(&self, uid: RoundUid) -> RoundChanges {
+        self.inner.shared.round_signals.subscribe(uid)
     }
 
     /// The revocations that this member has applied.

@@ -20,6 +20,7 @@ use super::{
     backpressure::Backlog,
     clock::LeaderClock,
     ready_rounds::ReadyRounds,
+    round_signals::RoundSignals,
     snapshots::{FetchedSnapshot, Snapshots},
     waiting::{Call, PendingCalls, ReadCall},
 };
@@ -43,7 +44,7 @@ pub(super) struct Shared {
     pub(super) applied: watch::Sender<LogIndex>,
     pub(super) counts: AppliedCounts,
     pub(super) status: watch::Sender<RaftStatus>,
-    pub(super) phase_changed: watch::Sender<LogIndex>,
+    pub(super) round_signals: RoundSignals,
     pub(super) revoked: watch::Sender<RevokedEntries>,
     pub(super) keys_destroyed: watch::Sender<u64>,
     /// Set while a snapshot replaces the state. Until then, the state on disk differs from the state in memory.

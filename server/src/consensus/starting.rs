@@ -33,6 +33,7 @@ use super::{
     raft_logger,
     raft_thread::{LeaderState, RaftThread, ReplicaState},
     ready_rounds::ReadyRounds,
+    round_signals::RoundSignals,
     snapshots::Snapshots,
     waiting::{PendingCalls, Reads},
 };
@@ -154,7 +155,7 @@ fn start_threads(
         applied: watch::Sender::new(LogIndex(applied.index)),
         counts: AppliedCounts::default(),
         status: watch::Sender::new(RaftStatus::initial(LogIndex(applied.index))),
-        phase_changed: watch::Sender::new(LogIndex(0)),
+        round_signals: RoundSignals::default(),
         keys_destroyed: watch::Sender::new(0),
         installing: AtomicBool::new(false),
         indexing: AtomicBool::new(false),

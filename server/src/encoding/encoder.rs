@@ -1,8 +1,20 @@
 //! Encodes a round: turns its pairs into an encoding in memory. This takes seconds and runs on its own thread.
 
-use std::{num::NonZeroUsize, sync::Arc, time::Instant};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    io,
+    num::NonZeroUsize,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::{Arc, mpsc},
+    thread,
+    time::Instant,
+};
 
-use super::{EncodingSettings, HeldRound, recipe::Recipe, work::SealingId};
+use super::{
+    EncodingSettings, HeldRound,
+    recipe::Recipe,
+    work::{Lane, SealingId},
+};
 use crate::{
     consensus::Consensus,
     ids::RoundUid,
@@ -31,6 +43,30 @@ impl EncodeResult {
     /// The result if the round cannot be encoded on this member.
     pub(super) fn failed() -> Self {
         Self { outcome: EncodingOutcome::Failed, round: None }
+    }
+}
+
+type Task = Box<dyn FnOnce() + Send>;
+
+/// A thread for each lane, from the lane's first round until this is dropped. Unlike the threads of the runtime, they do not
+/// delay the end of the process.
+#[derive(Default)]
+pub(super) struct EncoderThreads(BTreeMap<Lane, mpsc::Sender<Task>>);
+
+impl EncoderThreads {
+    /// Passes a task to the lane's thread, which outlives the task's panic. Fails if the thread cannot be started.
+    pub(super) fn run(&mut self, lane: Lane, task: impl FnOnce() + Send + 'static) -> io::Result<()> {
+        let thread = match self.0.entry(lane) {
+            Entry::Occupied(thread) => thread.into_mut(),
+            Entry::Vacant(place) => {
+                let (sender, tasks) = mpsc::channel::<Task>();
+                let work = || tasks.into_iter().for_each(|task| drop(catch_unwind(AssertUnwindSafe(task))));
+                thread::Builder::new().name("encoder".to_owned()).spawn(work)?;
+                place.insert(sender)
+            }
+        };
+        thread.send(Box::new(task)).expect("the thread runs for as long as its sender exists");
+        Ok(())
     }
 }
 
@@ -76,4 +112,21 @@ pub(super) fn threads(settings: &EncodingSettings, limit: u32) -> NonZeroUsize {
 /// Returns what to encode; `None` if the sealing is obsolete.
 fn read_recipe(state: &State, uid: RoundUid, reseal: u32) -> Option<Recipe> {
     Recipe::of(state.live_round(uid).filter(|round| round.reseal() == reseal)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_lane_keeps_its_own_thread_even_after_a_panic() {
+        let (mut threads, (sender, ids)) = (EncoderThreads::default(), mpsc::channel());
+        let [first, other, second] = [Lane::Small, Lane::Large, Lane::Small].map(|lane| {
+            let sender = sender.clone();
+            threads.run(lane, || std::panic::resume_unwind(Box::new(()))).expect("a thread");
+            threads.run(lane, move || sender.send(thread::current().id()).expect("sent")).expect("a thread");
+            ids.recv().expect("the task has run")
+        });
+        assert!(first == second && first != other);
+    }
 }

@@ -94,7 +94,7 @@ pub(super) async fn destroy_ended_keys(consensus: &Consensus, rounds: Vec<RoundU
         return;
     }
     // A late encoder may create such a key again. It is then destroyed here once the encoder has finished.
-    let destroying = spawn_blocking(move || ended.into_iter().try_for_each(|uid| keys.discard(uid)));
+    let destroying = spawn_blocking(move || keys.discard(&ended));
     if let Ok(Err(error)) = destroying.await {
         tracing::warn!(%error, "could not destroy the encoding key of an ended round");
     }

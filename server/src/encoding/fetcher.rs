@@ -157,8 +157,7 @@ impl Fetcher {
         let files = Arc::clone(&self.files);
         let checked = spawn_blocking(move || {
             let round = HeldRound::read(uid, &format, (encoding, agreed.encoding), (hint, agreed.hint), threads)?;
-            files.write_encoding(&round)?;
-            files.write(uid, agreed.hint, &[&round.hint()])?;
+            files.write_rounds(&[&round])?;
             Ok::<_, FetchError>(round)
         });
         let round = checked.await??;

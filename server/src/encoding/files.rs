@@ -7,9 +7,11 @@
 //! member may return to a release that can only read plaintext.
 
 use std::{
+    borrow::Borrow,
     collections::BTreeSet,
     fs::{self, File, OpenOptions},
     io::{self, Read, Seek, Write},
+    iter,
     num::NonZeroUsize,
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
@@ -85,17 +87,29 @@ impl EncodingFiles {
 
     /// Writes and syncs a file made of these parts, unless it already exists or is empty, as the hint of a plain round is.
     pub(super) fn write(&self, uid: RoundUid, digest: Digest, parts: &[&[u8]]) -> Result<(), StorageError> {
-        self.write_parts(uid, digest, parts.iter().map(|part| part.len() as u64).sum(), parts.iter())
+        let length = parts.iter().map(|part| part.len() as u64).sum();
+        self.write_parts(uid, digest, length, parts.iter())?;
+        if length == 0 { Ok(()) } else { self.sync_names() }
     }
 
-    /// Like [`EncodingFiles::write`], for the encoding of a round in memory. It is never copied whole.
-    pub(super) fn write_encoding(&self, round: &HeldRound) -> Result<(), StorageError> {
-        let length = round.encoding_bytes();
-        let parts =
-            (0..length).step_by(PART_BYTES).map(|start| round.encoding_part(start..length.min(start + PART_BYTES)));
-        self.write_parts(round.uid(), round.encoding_digest(), length as u64, parts)
+    /// Like [`EncodingFiles::write`], for both files of each of these rounds. They share the syncs of their keys and of the
+    /// directory. No encoding is ever copied whole.
+    pub(super) fn write_rounds(&self, rounds: &[impl Borrow<HeldRound>]) -> Result<(), StorageError> {
+        let rounds = rounds.iter().map(Borrow::borrow);
+        if *self.encrypts.read() {
+            self.keys.ensure_all(rounds.clone().map(HeldRound::uid))?;
+        }
+        for round in rounds {
+            let (length, hint) = (round.encoding_bytes(), round.hint());
+            let parts =
+                (0..length).step_by(PART_BYTES).map(|start| round.encoding_part(start..length.min(start + PART_BYTES)));
+            self.write_parts(round.uid(), round.encoding_digest(), length as u64, parts)?;
+            self.write_parts(round.uid(), round.hint_digest(), hint.len() as u64, iter::once(hint))?;
+        }
+        self.sync_names()
     }
 
+    /// Writes and syncs a file, but not its name.
     fn write_parts(
         &self,
         uid: RoundUid,
@@ -104,12 +118,8 @@ impl EncodingFiles {
         mut parts: impl Iterator<Item: AsRef<[u8]>>,
     ) -> Result<(), StorageError> {
         let encrypts = self.encrypts.read();
-        if length == 0 {
+        if length == 0 || self.is_stored(uid, digest, length, *encrypts) {
             return Ok(());
-        }
-        if self.is_stored(uid, digest, length, *encrypts) {
-            // The file's name may not have reached the disk yet.
-            return sync_directory(&self.directory).map_err(StorageError::file("sync", &self.directory));
         }
         check_room(&self.directory, length)?;
         if *encrypts {
@@ -141,7 +151,10 @@ impl EncodingFiles {
             fill(&mut encryptor)?;
             encryptor.finish()
         })?;
-        before.map_or(Ok(()), |file| erase(&file)).map_err(StorageError::file("overwrite", self.path(digest)))
+        let Some(before) = before else { return Ok(()) };
+        // Otherwise a power cut could leave the name to the overwritten file.
+        self.sync_names()?;
+        erase(&before).map_err(StorageError::file("overwrite", self.path(digest)))
     }
 
     /// Writes a file with `fill` under a temporary name, syncs and renames it.
@@ -154,15 +167,19 @@ impl EncodingFiles {
             let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
             fill(&mut file)?;
             file.sync_all()?;
-            fs::rename(&unfinished, &path)?;
-            sync_directory(&self.directory)
+            fs::rename(&unfinished, &path)
         };
         self.data_directory.check_not_moved()?;
         write().map_err(|error| {
             // Frees the disk space, which may be what is missing. If this fails, the next start tries again.
             fs::remove_file(&unfinished).ok();
             StorageError::file("write", &path)(error)
-        })?;
+        })
+    }
+
+    /// Makes the names of the written files durable. Only then do they count as stored.
+    fn sync_names(&self) -> Result<(), StorageError> {
+        sync_directory(&self.directory).map_err(StorageError::file("sync", &self.directory))?;
         // A file in another directory must not count as stored, or the round's pairs would be erased.
         self.data_directory.check_not_moved()
     }
@@ -419,7 +436,7 @@ mod tests {
         assert_eq!(read(&open(&directory), ONE).as_deref(), Some(b"encoding".as_slice()), "after a restart, too");
         let mode = fs::metadata(files.path(ONE)).expect("it is there").permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
-        files.keys.discard(UID).expect("destroyed");
+        files.keys.discard(&[UID]).expect("destroyed");
         assert!(files.read(UID, ONE, NonZeroUsize::MIN).is_err());
     }
 
@@ -429,7 +446,7 @@ mod tests {
         let files = open(&directory);
         files.start_encrypting();
         files.write(UID, ONE, &[b"encoding"]).expect("written");
-        files.keys.discard(UID).expect("removed");
+        files.keys.discard(&[UID]).expect("removed");
         files.write(UID, ONE, &[b"encoding"]).expect("written");
         assert_eq!(read(&files, ONE).as_deref(), Some(b"encoding".as_slice()));
     }

@@ -3,12 +3,12 @@
 //! Apart from reading chunks this is a pure function: the same pairs, seeds and parameters give every member the same
 //! bytes.
 
-use std::{iter, num::NonZeroUsize, panic::resume_unwind, sync::OnceLock, thread};
+use std::{iter, num::NonZeroUsize, sync::OnceLock};
 
 use bytes::{Bytes, BytesMut};
 use silhouette_pir::{
     Plan,
-    okvs::{self, EncodeError},
+    okvs::{self, EncodeError, in_parallel},
 };
 use silhouette_proto::{PairDigest, PairSlices, chunk_pairs, chunks_digest, encode_plain, pair_digest, sort_digests};
 use zeroize::{Zeroize, Zeroizing};
@@ -95,16 +95,9 @@ impl Recipe {
         C: Iterator<Item = Result<(ChunkKey, Bytes), StorageError>>,
     {
         let run = self.chunks.len().div_ceil(threads.get()).max(1);
-        if run >= self.chunks.len() {
-            return Ok(Pairs::join(vec![Pairs::read(read(&self.chunks), &buffers.0)?], self.on_conflict));
-        }
-        let runs: Result<_, _> = thread::scope(|scope| {
-            let read = |(keys, buffers)| Pairs::read(read(keys), buffers);
-            let runs = self.chunks.chunks(run).zip(buffers.runs(run));
-            let reading: Vec<_> = runs.map(|run| scope.spawn(move || read(run))).collect();
-            reading.into_iter().map(|run| run.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
-        });
-        Ok(Pairs::join(runs?, self.on_conflict))
+        let runs = self.chunks.chunks(run).zip(buffers.runs(run));
+        let runs = in_parallel(runs, |(keys, buffers)| Pairs::read(read(keys), buffers));
+        Ok(Pairs::join(runs.into_iter().collect::<Result<_, _>>()?, self.on_conflict))
     }
 
     /// Computes a digest that lets members find out whether they have the same pairs.
@@ -214,15 +207,11 @@ impl<'a> Pairs<'a> {
     pub(super) fn digest(&self, seed: &SecretSeed, threads: NonZeroUsize) -> Digest {
         let mut digests: Zeroizing<Vec<PairDigest>> = vec![[0; 32]; self.0.len()].into();
         let run = self.0.len().div_ceil(threads.get()).max(1);
-        thread::scope(|scope| {
-            for (digests, pairs) in digests.chunks_mut(run).zip(self.0.chunks(run)) {
-                scope.spawn(move || {
-                    for (digest, (key, value)) in digests.iter_mut().zip(pairs) {
-                        *digest = pair_digest(key, value);
-                    }
-                    sort_digests(digests);
-                });
+        in_parallel(digests.chunks_mut(run).zip(self.0.chunks(run)), |(digests, pairs)| {
+            for (digest, (key, value)) in digests.iter_mut().zip(pairs) {
+                *digest = pair_digest(key, value);
             }
+            sort_digests(digests);
         });
         let mut hasher = blake3::Hasher::new_keyed(seed.expose());
         let mut runs: Vec<&[PairDigest]> = digests.chunks(run).collect();

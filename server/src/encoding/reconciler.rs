@@ -18,7 +18,7 @@ use super::{
     attention::{Attention, FileDigests},
     damage::DamageTracker,
     encoder,
-    encoder::{EncodeResult, EncoderError},
+    encoder::{EncodeResult, EncoderError, EncoderThreads},
     encryption::{destroy_ended_keys, encrypt_stored},
     fetcher,
     fetcher::{Arrival, Fetcher},
@@ -64,6 +64,7 @@ pub(super) struct EncodingReconciler {
     /// Rounds that were encoded here but are not held, with the number of the sealing.
     results: BTreeMap<RoundUid, (u32, EncodeResult)>,
     jobs: BTreeMap<Lane, Job>,
+    threads: EncoderThreads,
     unstored: UnstoredEncodings,
     /// Ready rounds that were not found on disk.
     not_on_disk: BTreeSet<RoundUid>,
@@ -96,6 +97,7 @@ impl EncodingReconciler {
             damages,
             results: BTreeMap::new(),
             jobs: BTreeMap::new(),
+            threads: EncoderThreads::default(),
             unstored: UnstoredEncodings::default(),
             not_on_disk: BTreeSet::new(),
             attention: Attention::default(),
@@ -180,7 +182,11 @@ impl EncodingReconciler {
                 },
                 Some(check) = checks.recv() => self.repair(check).await,
                 (sealing, result) = encode_finished(&mut self.jobs) => self.finish_encode(sealing, result),
-                (round, result) = self.unstored.written() => self.finish_storing(&round, result),
+                written = self.unstored.written() => {
+                    for (round, result) in written {
+                        self.finish_storing(&round, result);
+                    }
+                }
                 () = reached(self.pause) => self.pause = None,
                 () = reached(next_retry) => {}
                 () = reached(next_key_check) => {}
@@ -323,13 +329,11 @@ impl EncodingReconciler {
         let rewriting = spawn_blocking(move || {
             if !hint_file_is_intact {
                 files.set_aside(round.hint_digest())?;
-                files.write(uid, round.hint_digest(), &[&round.hint()])?;
             }
             if !encoding_file_is_intact {
                 files.set_aside(round.encoding_digest())?;
-                files.write_encoding(&round)?;
             }
-            Ok::<_, StorageError>(())
+            if hint_file_is_intact && encoding_file_is_intact { Ok(()) } else { files.write_rounds(&[round]) }
         });
         match rewriting.await {
             Ok(Ok(())) => self.damages.record_repair(uid),
@@ -386,7 +390,7 @@ impl EncodingReconciler {
         self.damages.retain(|uid| is_held(uid) || is_missing(uid));
     }
 
-    /// Encodes on a separate thread, which does not delay the end of the process.
+    /// Encodes on the lane's thread.
     fn start_encode(&mut self, lane: Lane, sealing: SealingId) {
         let (consensus, settings) = (self.consensus.clone(), self.settings.clone());
         let (done, result) = oneshot::channel();
@@ -394,8 +398,8 @@ impl EncodingReconciler {
             // The receiver is gone if the member has stopped.
             done.send(encoder::encode(sealing, &consensus, &settings)).ok();
         };
-        match std::thread::Builder::new().name("encoder".to_owned()).spawn(encode) {
-            Ok(_) => drop(self.jobs.insert(lane, Job { sealing, result })),
+        match self.threads.run(lane, encode) {
+            Ok(()) => drop(self.jobs.insert(lane, Job { sealing, result })),
             Err(error) => {
                 tracing::error!(%error, "could not start a thread for encoding");
                 self.pause = Some(Instant::now() + RETRY_PAUSE);

@@ -1,6 +1,6 @@
 //! The encodings that this member has made, until they are on disk.
 
-use std::{collections::BTreeMap, future::pending, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::pending, io, sync::Arc, time::Duration};
 
 use tokio::{
     task::{JoinHandle, spawn_blocking},
@@ -13,13 +13,22 @@ use crate::storage::{RaftLog, StorageError};
 /// Pause before an encoding is written again. A shorter one is of no use while the disk is full.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
+/// Rounds that wait to be stored share their syncs, but none is reported before the last is written. So a batch has at most
+/// this many rounds ...
+const BATCH_ROUNDS: usize = 16;
+/// ... and this many bytes, unless it is a single round.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// Whether each round of a batch was stored.
+type Results = Vec<Result<(), StorageError>>;
+
 #[derive(Default)]
 pub(super) struct UnstoredEncodings {
     rounds: BTreeMap<SealingId, Arc<HeldRound>>,
     /// When those that could not be stored may be tried again. Others go ahead meanwhile, since they may be smaller.
     retries: BTreeMap<SealingId, Instant>,
-    /// The one that is being written.
-    writing: Option<(SealingId, JoinHandle<Result<(), StorageError>>)>,
+    /// Those that are being written.
+    writing: Option<(Vec<SealingId>, JoinHandle<Results>)>,
 }
 
 impl UnstoredEncodings {
@@ -35,42 +44,72 @@ impl UnstoredEncodings {
         self.writing.is_some()
     }
 
-    /// Drops the encodings that are no longer needed, except one that is being written. Returns when the next retry is due.
+    /// Drops the encodings that are no longer needed, except those that are being written. Returns when the next retry is due.
     pub(super) fn retain(&mut self, is_needed: impl Fn(SealingId) -> bool) -> Option<Instant> {
-        let (writing, now) = (self.writing.as_ref().map(|(sealing, _)| *sealing), Instant::now());
-        self.rounds.retain(|sealing, _| Some(*sealing) == writing || is_needed(*sealing));
+        let (writing, now) = (self.writing.as_ref().map_or(&[][..], |(sealings, _)| sealings), Instant::now());
+        self.rounds.retain(|sealing, _| writing.contains(sealing) || is_needed(*sealing));
         self.retries.retain(|_, retry| *retry > now);
         self.retries.values().min().copied()
     }
 
-    /// Unless an encoding is being written, begins with the first of these that does not wait for a retry: writes and syncs
-    /// its files, their key and the state.
+    /// Unless encodings are being written, begins with the first of these that does not wait for a retry, and with the small ones
+    /// that follow it.
     pub(super) fn start_writing(&mut self, due: &[SealingId], files: &Arc<EncodingFiles>, log: &Arc<RaftLog>) {
-        let next = due.iter().find(|sealing| !self.is_writing() && !self.retries.contains_key(sealing));
-        let Some((&sealing, round)) = next.and_then(|sealing| self.rounds.get_key_value(sealing)) else { return };
-        let (round, files, log) = (Arc::clone(round), Arc::clone(files), Arc::clone(log));
-        let task = spawn_blocking(move || {
-            files.write_encoding(&round)?;
-            files.write(round.uid(), round.hint_digest(), &[&round.hint()])?;
-            // Without the sealing on disk, this member would find the round open after a power cut, and remove the files.
-            log.sync()?;
-            round.content_digest();
-            Ok(())
-        });
-        self.writing = Some((sealing, task));
+        if self.is_writing() {
+            return;
+        }
+        let (mut sealings, mut rounds, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let due = due.iter().filter(|sealing| !self.retries.contains_key(sealing));
+        for (&sealing, round) in due.filter_map(|sealing| self.rounds.get_key_value(sealing)) {
+            bytes += round.encoding_bytes() + round.hint().len();
+            if !rounds.is_empty() && (bytes > BATCH_BYTES || rounds.len() == BATCH_ROUNDS) {
+                break;
+            }
+            sealings.push(sealing);
+            rounds.push(Arc::clone(round));
+        }
+        if !rounds.is_empty() {
+            let (files, log) = (Arc::clone(files), Arc::clone(log));
+            self.writing = Some((sealings, spawn_blocking(move || store_each(&rounds, &files, &log))));
+        }
     }
 
-    /// Waits for the end of an attempt to store an encoding; forever if there is none. One that has failed stays here.
-    pub(super) async fn written(&mut self) -> (Arc<HeldRound>, Result<(), StorageError>) {
-        let Some((sealing, task)) = &mut self.writing else { return pending().await };
-        let result = task.await.unwrap_or_else(|error| Err(StorageError::file("write", "encodings")(error.into())));
-        let round = Arc::clone(&self.rounds[sealing]);
-        if result.is_ok() {
-            self.rounds.remove(sealing);
-        } else {
-            self.retries.insert(*sealing, Instant::now() + RETRY_PAUSE);
+    /// Waits for the end of an attempt to store encodings; forever if there is none. Those that have failed stay here.
+    pub(super) async fn written(&mut self) -> Vec<(Arc<HeldRound>, Result<(), StorageError>)> {
+        let Some((sealings, task)) = &mut self.writing else { return pending().await };
+        let mut results = task.await.unwrap_or_default().into_iter();
+        let panicked = || Err(StorageError::file("write", "encodings")(io::Error::other("the thread has panicked")));
+        let mut written = Vec::new();
+        for sealing in sealings {
+            let (round, result) = (Arc::clone(&self.rounds[sealing]), results.next().unwrap_or_else(panicked));
+            if result.is_ok() {
+                self.rounds.remove(sealing);
+            } else {
+                self.retries.insert(*sealing, Instant::now() + RETRY_PAUSE);
+            }
+            written.push((round, result));
         }
         self.writing = None;
-        (round, result)
+        written
     }
+}
+
+/// Stores rounds together. If that fails, stores each by itself, so that a round that cannot be written holds up no other.
+fn store_each(rounds: &[Arc<HeldRound>], files: &EncodingFiles, log: &RaftLog) -> Results {
+    match store(rounds, files, log) {
+        Ok(()) => rounds.iter().map(|_| Ok(())).collect(),
+        Err(error) if rounds.len() == 1 => vec![Err(error)],
+        Err(_) => rounds.chunks(1).map(|round| store(round, files, log)).collect(),
+    }
+}
+
+/// Writes and syncs the files of rounds, their keys and the state.
+fn store(rounds: &[Arc<HeldRound>], files: &EncodingFiles, log: &RaftLog) -> Result<(), StorageError> {
+    files.write_rounds(rounds)?;
+    // Without the sealings on disk, this member would find the rounds open after a power cut, and remove the files.
+    log.sync()?;
+    for round in rounds {
+        round.content_digest();
+    }
+    Ok(())
 }

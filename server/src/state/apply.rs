@@ -228,7 +228,6 @@ impl State {
             round.reserve(&self.cluster.limits);
             round.is_phase_restored = false;
         }
-        self.last_phase_change = changes.index;
         self.save(uid, changes);
     }
 }

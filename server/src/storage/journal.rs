@@ -30,12 +30,9 @@ pub(super) struct Page {
 }
 
 impl Page {
-    pub(super) fn of(round: &Round, workers: BTreeSet<WorkerName>) -> Self {
-        let with_publication = |worker| {
-            let publication = round.secret.publications.get(&worker).cloned();
-            (worker, publication)
-        };
-        Self { revision: round.record.revision, publications: workers.into_iter().map(with_publication).collect() }
+    pub(super) fn of(round: &Round, workers: &BTreeSet<WorkerName>) -> Self {
+        let with_publication = |worker: &WorkerName| (worker.clone(), round.secret.publications.get(worker).cloned());
+        Self { revision: round.record.revision, publications: workers.iter().map(with_publication).collect() }
     }
 
     /// Brings a stored round up to date with this page.

@@ -1,4 +1,4 @@
-//! The file that holds the keys of rounds. Its blocks exist before they are used, so storing or destroying a key takes one
+//! The file that holds the keys of rounds. Its blocks exist before they are used, so storing or destroying keys takes one
 //! sync, and changes no metadata.
 //!
 //! ```text
@@ -97,20 +97,27 @@ impl KeySlots {
         self.is_enabled.load(Ordering::Relaxed)
     }
 
-    /// Writes and syncs a key. If that fails, its block stays assigned to the name, so that the next attempt overwrites it.
-    pub(super) fn store(&self, name: KeyName, key: &RoundKey) -> io::Result<()> {
-        let (file, offset) = self.blocks.lock().assign(name, &self.path)?;
-        file.write_all_at(&*encode(name, key), offset)?;
-        file.sync_data()
+    /// Writes keys, and syncs them together. If that fails, their blocks stay assigned to the names, so that the next attempt
+    /// overwrites them.
+    pub(super) fn store(&self, keys: &[(KeyName, RoundKey)]) -> io::Result<()> {
+        let mut written = None;
+        for (name, key) in keys {
+            let (file, offset) = self.blocks.lock().assign(*name, &self.path)?;
+            written.insert(file).write_all_at(&*encode(*name, key), offset)?;
+        }
+        written.map_or(Ok(()), |file| file.sync_data())
     }
 
-    /// Overwrites a key and syncs that, if it is here.
-    pub(super) fn erase(&self, name: KeyName) -> io::Result<()> {
-        let Some((file, offset)) = self.blocks.lock().find(name) else { return Ok(()) };
-        file.write_all_at(&[0; BLOCK_BYTES], offset)?;
-        file.sync_data()?;
+    /// Overwrites those of these keys that are here, and syncs that.
+    pub(super) fn erase(&self, names: &[KeyName]) -> io::Result<()> {
+        let mut written = None;
+        for name in names {
+            let Some((file, offset)) = self.blocks.lock().find(*name) else { continue };
+            written.insert(file).write_all_at(&[0; BLOCK_BYTES], offset)?;
+        }
+        written.map_or(Ok(()), |file| file.sync_data())?;
         let Blocks { used, free, .. } = &mut *self.blocks.lock();
-        free.extend(used.remove(&name));
+        free.extend(names.iter().filter_map(|name| used.remove(name)));
         Ok(())
     }
 
@@ -236,7 +243,7 @@ mod tests {
     fn with_keys(count: u8) -> (tempfile::TempDir, KeySlots) {
         let directory = tempfile::tempdir().expect("a directory");
         let (slots, _) = KeySlots::open(directory.path()).expect("it opens");
-        (1..=count).try_for_each(|number| slots.store(name(number), &key(number))).expect("stored");
+        (1..=count).try_for_each(|number| slots.store(&[(name(number), key(number))])).expect("stored");
         (directory, slots)
     }
 
@@ -251,10 +258,10 @@ mod tests {
     fn the_file_grows_only_when_no_block_is_free() {
         let (directory, slots) = with_keys(GROWTH_BLOCKS as u8);
         let blocks = || fs::metadata(slots.path()).expect("it exists").len() as usize / BLOCK_BYTES;
-        slots.erase(name(1)).expect("erased");
-        slots.store(name(100), &key(100)).expect("stored");
+        slots.erase(&[name(1)]).expect("erased");
+        slots.store(&[(name(100), key(100))]).expect("stored");
         assert_eq!(blocks(), GROWTH_BLOCKS);
-        slots.store(name(101), &key(101)).expect("stored");
+        slots.store(&[(name(101), key(101))]).expect("stored");
         assert_eq!(blocks(), 2 * GROWTH_BLOCKS);
         let expected: Vec<_> = [100].into_iter().chain(2..=GROWTH_BLOCKS as u8).chain([101]).collect();
         assert_eq!(keys(directory.path()), expected);
@@ -263,7 +270,7 @@ mod tests {
     #[test]
     fn an_erased_key_leaves_only_zeros() {
         let (_directory, slots) = with_keys(1);
-        slots.erase(name(1)).expect("erased");
+        slots.erase(&[name(1)]).expect("erased");
         assert!(fs::read(slots.path()).expect("it exists").iter().all(|byte| *byte == 0));
     }
 
@@ -284,7 +291,7 @@ mod tests {
         let (directory, slots) = with_keys(1);
         File::options().write(true).open(slots.path()).and_then(|file| file.set_len(5_000)).expect("shortened");
         let (slots, _) = KeySlots::open(directory.path()).expect("it opens");
-        slots.store(name(2), &key(2)).expect("stored");
+        slots.store(&[(name(2), key(2))]).expect("stored");
         assert_eq!(keys(directory.path()), [1, 2]);
     }
 }

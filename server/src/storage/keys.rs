@@ -2,7 +2,7 @@
 //! each in a file of its own if it was made before the cluster's version allowed that.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     fs::{self, File, OpenOptions},
     io::{self, Read as _, Write},
     os::unix::fs::FileExt as _,
@@ -128,31 +128,44 @@ impl Keyring {
     /// # Errors
     /// [`StorageError::KeyDestroyed`] if it was destroyed.
     pub(crate) fn ensure(&self, uid: RoundUid) -> Result<Arc<RoundKey>, StorageError> {
-        if let Some(key) = self.get(uid) {
-            return Ok(key);
+        // A new key may be discarded before it is read here.
+        loop {
+            if let Some(key) = self.get(uid) {
+                return Ok(key);
+            }
+            self.ensure_all([uid])?;
         }
-        retry_on_file_limit(|| self.make(uid))
     }
 
-    fn make(&self, uid: RoundUid) -> Result<Arc<RoundKey>, StorageError> {
+    /// Creates the keys that these rounds lack, so that they share a sync. Fails like [`Keyring::ensure`].
+    pub(crate) fn ensure_all(&self, rounds: impl IntoIterator<Item = RoundUid>) -> Result<(), StorageError> {
+        let missing: BTreeSet<_> = rounds.into_iter().filter(|uid| self.get(*uid).is_none()).collect();
+        // Most calls have nothing to create, and must not wait for the sync of another key.
+        if missing.is_empty() { Ok(()) } else { retry_on_file_limit(|| self.make(&missing)) }
+    }
+
+    fn make(&self, rounds: &BTreeSet<RoundUid>) -> Result<(), StorageError> {
         let _changing = self.changing.lock();
-        match self.states.read().get(&uid) {
-            Some(KeyState::Present(key)) => return Ok(Arc::clone(key)),
-            Some(KeyState::Destroyed) => return Err(StorageError::KeyDestroyed { uid }),
-            None if self.closed.load(Ordering::SeqCst) => return Err(StorageError::KeyDestroyed { uid }),
-            None => {}
+        let mut keys = Vec::with_capacity(rounds.len());
+        for &uid in rounds {
+            match self.states.read().get(&uid) {
+                Some(KeyState::Present(_)) => {}
+                None if !self.closed.load(Ordering::SeqCst) => keys.push(((self.purpose, uid), RoundKey::draw()?)),
+                Some(KeyState::Destroyed) | None => return Err(StorageError::KeyDestroyed { uid }),
+            }
         }
-        let key = Arc::new(RoundKey::draw()?);
         if self.file.is_enabled() {
-            self.file.store((self.purpose, uid), &key).map_err(StorageError::file("write", self.file.path()))?;
+            self.file.store(&keys).map_err(StorageError::file("write", self.file.path()))?;
         } else {
-            let path = self.path(uid);
-            open_or_create(&path)
-                .and_then(|file| self.write_file(&file, &key))
-                .map_err(StorageError::file("write", path))?;
+            for ((_, uid), key) in &keys {
+                let path = self.path(*uid);
+                open_or_create(&path)
+                    .and_then(|file| self.write_file(&file, key))
+                    .map_err(StorageError::file("write", path))?;
+            }
         }
-        self.states.write().insert(uid, KeyState::Present(Arc::clone(&key)));
-        Ok(key)
+        self.states.write().extend(keys.into_iter().map(|((_, uid), key)| (uid, KeyState::Present(Arc::new(key)))));
+        Ok(())
     }
 
     /// Writes and syncs a key that has a file of its own.
@@ -193,20 +206,16 @@ impl Keyring {
         self.held().into_iter().filter_map(|uid| Some(((self.purpose, uid), self.get(uid)?)))
     }
 
-    /// Overwrites the key, if it exists, and waits for the disk. In any case this process cannot create the key again. If
-    /// this fails, the key is kept, so that the caller can retry.
-    pub(crate) fn destroy(&self, uid: RoundUid) -> Result<(), StorageError> {
-        let _changing = self.changing.lock();
-        let before = self.states.write().insert(uid, KeyState::Destroyed);
-        self.erase(uid, before)
+    /// Overwrites the keys of these rounds, where they exist, and waits for the disk. In any case this process cannot create
+    /// the keys again. If this fails, the keys are kept, so that the caller can retry.
+    pub(crate) fn destroy(&self, rounds: &[RoundUid]) -> Result<(), StorageError> {
+        self.erase(rounds, |states, uid| states.insert(uid, KeyState::Destroyed))
     }
 
-    /// Like [`Keyring::destroy`], but the key may be created again: the round's start may not be applied or even logged
+    /// Like [`Keyring::destroy`], but a key may be created again: the round's start may not be applied or even logged
     /// yet, or an encoder may be late.
-    pub(crate) fn discard(&self, uid: RoundUid) -> Result<(), StorageError> {
-        let _changing = self.changing.lock();
-        let before = self.states.write().remove(&uid);
-        self.erase(uid, before)
+    pub(crate) fn discard(&self, rounds: &[RoundUid]) -> Result<(), StorageError> {
+        self.erase(rounds, |states, uid| states.remove(&uid))
     }
 
     /// Stops remembering that a key was destroyed. Its round must have ended so long ago that no pairs can still arrive.
@@ -222,31 +231,43 @@ impl Keyring {
         let changing = self.changing.lock();
         self.closed.store(true, Ordering::SeqCst);
         drop(changing);
-        self.held().into_iter().try_for_each(|uid| self.destroy(uid))
+        self.destroy(&self.held())
     }
 
-    fn erase(&self, uid: RoundUid, before: Option<KeyState>) -> Result<(), StorageError> {
-        let path = self.path(uid);
-        let erase = || {
-            let mut file = match OpenOptions::new().write(true).open(&path) {
-                Ok(file) => file,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-                Err(error) => return Err(error),
-            };
-            file.write_all(&[0; KEY_BYTES])?;
-            file.sync_all()?;
-            fs::remove_file(&path)?;
-            sync_directory(&self.directory)
-        };
+    /// `take` removes a key from memory, and returns its previous state.
+    fn erase(
+        &self,
+        rounds: &[RoundUid],
+        take: fn(&mut HashMap<RoundUid, KeyState>, RoundUid) -> Option<KeyState>,
+    ) -> Result<(), StorageError> {
+        if rounds.is_empty() {
+            return Ok(());
+        }
+        let _changing = self.changing.lock();
+        let before: Vec<_> =
+            rounds.iter().filter_map(|&uid| Some((uid, take(&mut self.states.write(), uid)?))).collect();
+        let names: Vec<_> = rounds.iter().map(|uid| (self.purpose, *uid)).collect();
         let erased = retry_on_file_limit(|| {
-            self.file.erase((self.purpose, uid)).map_err(StorageError::file("destroy a key in", self.file.path()))?;
-            erase().map_err(StorageError::file("destroy", path.clone()))
+            self.file.erase(&names).map_err(StorageError::file("destroy a key in", self.file.path()))?;
+            let mut paths = rounds.iter().map(|uid| self.path(*uid));
+            paths.try_for_each(|path| self.erase_file(&path).map_err(StorageError::file("destroy", path)))
         });
         erased.inspect_err(|_| {
-            if let Some(held @ KeyState::Present(_)) = before {
-                self.states.write().insert(uid, held);
-            }
+            self.states.write().extend(before.into_iter().filter(|(_, state)| matches!(state, KeyState::Present(_))));
         })
+    }
+
+    /// Overwrites and removes a key that has a file of its own, if it exists.
+    fn erase_file(&self, path: &Path) -> io::Result<()> {
+        let mut file = match OpenOptions::new().write(true).open(path) {
+            Ok(file) => file,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) => return Err(error),
+        };
+        file.write_all(&[0; KEY_BYTES])?;
+        file.sync_all()?;
+        fs::remove_file(path)?;
+        sync_directory(&self.directory)
     }
 
     /// All rounds whose key exists.
@@ -294,12 +315,34 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let keyring = keyring(&directory);
         keyring.ensure(UID).unwrap();
-        keyring.destroy(UID).unwrap();
-        keyring.destroy(UID).unwrap();
+        keyring.destroy(&[UID]).unwrap();
+        keyring.destroy(&[UID]).unwrap();
         assert!(keyring.get(UID).is_none());
         assert!(!keyring.path(UID).exists());
         assert!(matches!(keyring.ensure(UID), Err(StorageError::KeyDestroyed { uid: UID })));
         assert!(keyring.held().is_empty());
+    }
+
+    #[test]
+    fn keys_that_are_made_and_destroyed_together_leave_the_others_as_they_are() {
+        let rounds = [1, 2, 3, 4].map(|number| RoundUid([number; 16]));
+        for uses_slots in [false, true] {
+            let directory = tempfile::tempdir().unwrap();
+            let first = keyring(&directory);
+            if uses_slots {
+                first.use_slots();
+            }
+            let earlier = first.ensure(rounds[0]).unwrap();
+            first.ensure_all(rounds.into_iter().chain(rounds)).unwrap();
+            let reopened = keyring(&directory);
+            let keys: BTreeSet<_> = rounds.iter().map(|uid| *reopened.get(*uid).unwrap().bytes()).collect();
+            assert_eq!(keys, rounds.iter().map(|uid| *first.get(*uid).unwrap().bytes()).collect());
+            assert!(keys.len() == rounds.len() && keys.contains(earlier.bytes()));
+
+            first.destroy(&rounds[1..]).unwrap();
+            assert_eq!(keyring(&directory).held(), [rounds[0]]);
+            assert!(matches!(first.ensure_all(rounds), Err(StorageError::KeyDestroyed { .. })));
+        }
     }
 
     #[test]
@@ -321,10 +364,10 @@ mod tests {
                 pairs.use_slots();
             }
             assert_ne!(pairs.ensure(UID).unwrap().bytes(), encoding.ensure(UID).unwrap().bytes());
-            pairs.destroy(UID).unwrap();
+            pairs.destroy(&[UID]).unwrap();
             assert!(open().0.held().is_empty());
             assert_eq!(open().1.get(UID).unwrap().bytes(), encoding.get(UID).unwrap().bytes());
-            encoding.destroy(UID).unwrap();
+            encoding.destroy(&[UID]).unwrap();
             assert!(open().1.held().is_empty());
             assert_eq!(fs::read_dir(directory.path().join("keys")).unwrap().count(), usize::from(uses_slots));
         }
@@ -340,7 +383,7 @@ mod tests {
         assert!(!before.path(newer).exists());
         let after = keyring(&directory);
         assert_eq!(after.get(UID).unwrap().bytes(), &key);
-        after.destroy(UID).unwrap();
+        after.destroy(&[UID]).unwrap();
         assert_eq!(keyring(&directory).held(), [newer]);
     }
 
@@ -352,13 +395,13 @@ mod tests {
         for _ in 0..100 {
             shared.ensure(UID).unwrap();
             std::thread::scope(|scope| {
-                scope.spawn(|| shared.discard(UID).unwrap());
+                scope.spawn(|| shared.discard(&[UID]).unwrap());
                 while shared.get(UID).is_some() {
                     std::thread::yield_now();
                 }
                 shared.ensure(UID).unwrap();
             });
-            shared.discard(UID).unwrap();
+            shared.discard(&[UID]).unwrap();
             assert!(fs::read(shared.file.path()).unwrap()[..4_096].iter().all(|byte| *byte == 0));
         }
     }
@@ -392,7 +435,7 @@ mod tests {
             }
             let key = encodings.ensure(UID).unwrap();
             pairs.ensure(UID).unwrap();
-            pairs.destroy(UID).unwrap();
+            pairs.destroy(&[UID]).unwrap();
             let repair = || {
                 let damaged = Mutex::new(Vec::new());
                 pairs.repair(&encodings, |uid| damaged.lock().push(uid)).unwrap();

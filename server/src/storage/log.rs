@@ -163,8 +163,8 @@ impl RaftLog {
                 }
             }
         }
-        for entry in entries {
-            let LogRecord { value, payload } = LogRecord::encode(entry, &self.keyring, &self.payloads)?;
+        for (entry, record) in entries.iter().zip(LogRecord::encode_all(entries, &self.keyring, &self.payloads)?) {
+            let LogRecord { value, payload } = record?;
             batch.put(Family::Log, &key(entry.index), &value);
             slots.push(LogRecord::outline(&value)?);
             if let Some((key, data)) = payload {

@@ -106,15 +106,30 @@ pub(super) struct LogRecord {
 }
 
 impl LogRecord {
-    /// Encodes an entry. Creates the round's key if it does not exist yet.
-    pub(super) fn encode(entry: &Entry, keyring: &Keyring, payloads: &Payloads) -> Result<Self, StorageError> {
+    /// Creates the keys of the entries' rounds that do not exist yet, and then encodes one entry at a time.
+    pub(super) fn encode_all(
+        entries: &[Entry],
+        keyring: &Keyring,
+        payloads: &Payloads,
+    ) -> Result<impl Iterator<Item = Result<Self, StorageError>>, StorageError> {
+        let rounds = entries.iter().map(round_of).collect::<Result<Vec<_>, _>>()?;
+        keyring.ensure_all(rounds.iter().flatten().map(|round| round.uid))?;
+        Ok(entries.iter().zip(rounds).map(|(entry, round)| Self::encode(entry, round, keyring, payloads)))
+    }
+
+    fn encode(
+        entry: &Entry,
+        round: Option<EntryRound>,
+        keyring: &Keyring,
+        payloads: &Payloads,
+    ) -> Result<Self, StorageError> {
         let record = |kind, round: &[u8], stored: &Entry| {
             let mut value = [&[kind][..], &entry.term.to_be_bytes(), round].concat();
             value.reserve(stored.encoded_len());
             put(&mut value, stored);
             Self { value, payload: None }
         };
-        let Some(EntryRound { uid, secret }) = round_of(entry)? else { return Ok(record(PLAIN, &[], entry)) };
+        let Some(EntryRound { uid, secret }) = round else { return Ok(record(PLAIN, &[], entry)) };
         let key = keyring.ensure(uid)?;
         if !secret {
             return Ok(record(STARTS_ROUND, &uid.0, entry));
@@ -232,7 +247,8 @@ mod tests {
         let store = Store::open(directory.path()).unwrap();
         let (keyring, database) = (store.keyring(), store.database());
         let entries = entries();
-        let record = |entry| LogRecord::encode(entry, keyring, &Payloads::default()).unwrap().value;
+        let record =
+            |entry| LogRecord::encode(entry, round_of(entry).unwrap(), keyring, &Payloads::default()).unwrap().value;
         let records: Vec<_> = entries.iter().map(record).collect();
         let refused_or_read = |record: Vec<u8>| {
             // An entry is copied out of its record, and its secret once more to be decrypted.

@@ -94,7 +94,7 @@ impl StateBatch<'_> {
     pub(crate) fn save_publications(
         &mut self,
         round: &Round,
-        workers: BTreeSet<WorkerName>,
+        workers: &BTreeSet<WorkerName>,
     ) -> Result<(), StorageError> {
         let uid = round.uid();
         if !self.store.journals.has_room(round) {

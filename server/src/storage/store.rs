@@ -270,11 +270,11 @@ impl Store {
         self.encoding_keys.destroy_all()
     }
 
-    /// Destroys the key of a shredded round and reclaims the space of its chunks. The log must be compacted up to and
-    /// including the round's last entry.
-    pub(crate) fn shred(&self, uid: RoundUid) -> Result<(), StorageError> {
-        self.keyring.destroy(uid)?;
-        self.reclaim_chunks(uid)
+    /// Destroys the keys of shredded rounds and reclaims the space of their chunks. The log must be compacted up to and
+    /// including their last entry.
+    pub(crate) fn shred(&self, rounds: &[RoundUid]) -> Result<(), StorageError> {
+        self.keyring.destroy(rounds)?;
+        rounds.iter().try_for_each(|uid| self.reclaim_chunks(*uid))
     }
 
     /// Reclaims the space of the chunks of a round whose key is gone.
@@ -293,9 +293,9 @@ impl Store {
         Ok(())
     }
 
-    /// Removes the key of a round whose start was rejected: nothing was encrypted with it.
-    pub(crate) fn discard_key(&self, uid: RoundUid) -> Result<(), StorageError> {
-        self.keyring.discard(uid)
+    /// Removes the keys of rounds whose starts were rejected: nothing was encrypted with them.
+    pub(crate) fn discard_keys(&self, rounds: &[RoundUid]) -> Result<(), StorageError> {
+        self.keyring.discard(rounds)
     }
 
     /// After a snapshot: destroys the keys of rounds that `state` has shredded or does not contain. Returns whether
@@ -304,13 +304,10 @@ impl Store {
         let held = self.keyring.held();
         let ended: Vec<RoundUid> =
             held.into_iter().filter(|uid| state.round(*uid).is_none_or(|round| round.is_shredded())).collect();
-        for uid in &ended {
-            match state.round(*uid) {
-                Some(_) => self.keyring.destroy(*uid)?,
-                None => self.keyring.discard(*uid)?,
-            }
-            self.reclaim_chunks(*uid)?;
-        }
+        let (shredded, unknown): (Vec<_>, Vec<_>) = ended.iter().partition(|uid| state.round(**uid).is_some());
+        self.keyring.destroy(&shredded)?;
+        self.keyring.discard(&unknown)?;
+        ended.iter().try_for_each(|uid| self.reclaim_chunks(*uid))?;
         let forgotten = self.keyring.destroyed().into_iter().filter(|uid| state.round(*uid).is_none());
         forgotten.for_each(|uid| self.keyring.forget_destroyed(uid));
         Ok(!ended.is_empty())
@@ -337,13 +334,9 @@ impl Store {
             }
             batch.write_synced()?;
         }
-        for uid in ended {
-            self.keyring.discard(uid)?;
-        }
-        for (uid, ..) in rounds.into_iter().filter(|(_, shredded, _)| *shredded) {
-            self.keyring.destroy(uid)?;
-        }
-        Ok(())
+        self.keyring.discard(&ended)?;
+        let shredded: Vec<_> = rounds.into_iter().filter_map(|(uid, shredded, _)| shredded.then_some(uid)).collect();
+        self.keyring.destroy(&shredded)
     }
 
     /// Makes every write fail from now on, as a full disk does.

@@ -167,7 +167,7 @@ fn a_shred_leaves_neither_key_nor_chunks() {
     let directory = tempfile::tempdir().unwrap();
     let store = shredded_in_state(directory.path());
     store.log().compact(LogIndex(2)).unwrap();
-    store.shred(uid(1)).unwrap();
+    store.shred(&[uid(1)]).unwrap();
     assert!(!directory.path().join("keys").join(uid(1).to_string()).exists());
     assert!(store.chunks(vec![chunk_key(1)]).all(|chunk| chunk.is_err()));
 }
@@ -247,7 +247,7 @@ fn a_large_shredded_round_gives_its_space_back() {
         batch.delete_chunk(key);
     }
     batch.write(&content::state_after_shred(), &applied(2)).unwrap();
-    store.shred(uid(1)).unwrap();
+    store.shred(&[uid(1)]).unwrap();
     let begun = Instant::now();
     while stored_bytes() >= 1 << 20 {
         assert!(begun.elapsed() < Duration::from_mins(1), "the space is not given back");

@@ -1,6 +1,10 @@
 //! Starts rounds, for `StartRound` and for a batch that names a spec.
 
-use std::sync::Arc;
+use std::{
+    array,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    sync::Arc,
+};
 
 use silhouette_proto::v1;
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -16,10 +20,23 @@ use crate::{
     telemetry::record_round,
 };
 
-/// Lets starts take turns. All workers of a round start it at about the same time. One after another, all but the first find
-/// it already started, so the log gets one entry for it, and each member creates one key, rather than one per worker.
-#[derive(Clone, Default)]
-pub(super) struct Starts(Arc<Mutex<()>>);
+/// Number of queues among which the ids of rounds are divided. As many starts can share a commit.
+const QUEUES: usize = 64;
+
+/// Lets the starts of a round take turns. All workers of a round start it at about the same time. One after another, all but the
+/// first find it already started, so the log gets one entry for it, and each member creates one key, rather than one per worker.
+#[derive(Clone)]
+pub(super) struct Starts {
+    by_id: Arc<[Arc<Mutex<()>>; QUEUES]>,
+    /// A share is checked before the start is proposed, so each such start has to see all earlier ones.
+    with_share: Arc<Mutex<()>>,
+}
+
+impl Default for Starts {
+    fn default() -> Self {
+        Self { by_id: Arc::new(array::from_fn(|_| Arc::default())), with_share: Arc::default() }
+    }
+}
 
 /// What a request to start a round amounts to.
 enum Decision {
@@ -39,13 +56,13 @@ impl Starts {
         let is_new = |decision: &Decision| matches!(decision, Decision::Start(_));
         // Only the call that proposes can do without a read index. The others take it before they wait for their turn, so
         // that they share their round trips to the other members.
-        if let Ok(turn) = Arc::clone(&self.0).try_lock_owned()
+        if let Ok(turn) = self.queue(caller, request).try_lock_owned()
             && let Some(decision) = decide_unconfirmed(member, caller, request).filter(is_new)
         {
             return carry_out(member, caller, decision, turn).await;
         }
         member.read_index().await?;
-        let turn = Arc::clone(&self.0).lock_owned().await;
+        let turn = self.queue(caller, request).lock_owned().await;
         let decision = decide(&member.consensus.state(), caller, request)?;
         carry_out(member, caller, decision, turn).await
     }
@@ -58,12 +75,17 @@ impl Starts {
         caller: &Caller,
         request: &v1::StartRoundRequest,
     ) -> Result<RoundUid, ApiError> {
-        let turn = Arc::clone(&self.0).lock_owned().await;
+        let turn = self.queue(caller, request).lock_owned().await;
         if let Some(decision) = decide_unconfirmed(member, caller, request) {
             return carry_out(member, caller, decision, turn).await;
         }
         drop(turn);
         self.start(member, caller, request).await
+    }
+
+    fn queue(&self, caller: &Caller, request: &v1::StartRoundRequest) -> Arc<Mutex<()>> {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&request.round_id);
+        Arc::clone(if caller.has_share() { &self.with_share } else { &self.by_id[hash as usize % QUEUES] })
     }
 }
 

@@ -2,16 +2,14 @@
 
 use futures::{StreamExt, stream};
 use silhouette_proto::v1;
-use tokio::{
-    sync,
-    time::{Duration, Instant, sleep_until},
-};
+use tokio::time::{Duration, Instant, sleep_until};
 use tonic::Status;
 
 use super::ResponseStream;
 use crate::{
     access::Caller,
     client_api::{validate::uid, wire},
+    consensus::RoundChanges,
     error::{ApiError, RoundName},
     ids::{LogIndex, RoundUid},
     node::{Member, NodeHandle},
@@ -35,7 +33,7 @@ pub(super) async fn watch(
     let workers = member.consensus.state().round(uid).map_or(0, |round| round.spec().expected.workers());
     let pauses = if request.omit_workers { workers.div_ceil(WORKERS_PER_PAUSE) } else { 1 };
     let watcher = Watcher {
-        applied: member.consensus.applied(),
+        changes: member.consensus.round_changes(uid),
         pause: node.settings().configuration.watching.pause.saturating_mul(pauses),
         node,
         member,
@@ -68,8 +66,7 @@ struct Watcher {
     revision_sent: LogIndex,
     /// Phase of the round in that change.
     phase_sent: Option<PhaseName>,
-    /// Changes whenever an entry was applied.
-    applied: sync::watch::Receiver<LogIndex>,
+    changes: RoundChanges,
     /// Minimum time between two messages of the same phase; changes in between are combined.
     pause: Duration,
     not_before: Instant,
@@ -81,7 +78,7 @@ impl Watcher {
     async fn change(&mut self) -> Result<Option<v1::WatchRoundResponse>, ApiError> {
         while !self.is_over {
             self.unless_leaving(self.finish_pause()).await?;
-            self.applied.mark_unchanged();
+            self.changes.any.mark_unchanged();
             // What a fenced member applies may be wrong.
             self.node.member()?;
             let (update, phase) = {
@@ -96,9 +93,9 @@ impl Watcher {
                 return Ok(Some(change));
             }
             if !self.is_over {
-                let mut applied = self.applied.clone();
+                let mut changes = self.changes.any.clone();
                 // The sender is dropped once the member has stopped.
-                self.unless_leaving(applied.changed()).await?.map_err(|_| ApiError::Draining)?;
+                self.unless_leaving(changes.changed()).await?.map_err(|_| ApiError::Draining)?;
             }
         }
         Ok(None)
@@ -106,11 +103,12 @@ impl Watcher {
 
     /// Waits for the end of the pause, or until the round enters another phase: that is what most clients wait for.
     async fn finish_pause(&self) {
-        let mut phase_changed = self.member.consensus.phase_changed();
+        let mut milestones = self.changes.milestones.clone();
+        milestones.mark_unchanged();
         while self.phase(&self.member.consensus.state()) == self.phase_sent {
             tokio::select! {
                 () = sleep_until(self.not_before) => return,
-                Ok(()) = phase_changed.changed() => {}
+                Ok(()) = milestones.changed() => {}
             }
         }
     }

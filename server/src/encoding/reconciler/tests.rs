@@ -322,10 +322,11 @@ async fn an_encoding_that_cannot_be_stored_does_not_hold_up_later_ones() {
     let due = [(uid(1), 0), (uid(2), 0)];
     reconciler.unstored.add(due[0], blocked);
     reconciler.unstored.add(due[1], Arc::clone(&later));
-    for is_stored in [false, true] {
-        reconciler.unstored.start_writing(&due, &reconciler.files, store.log());
-        assert_eq!(reconciler.unstored.written().await.1.is_ok(), is_stored);
-    }
+    reconciler.unstored.start_writing(&due, &reconciler.files, store.log());
+    let written = reconciler.unstored.written().await;
+    assert_eq!(written.iter().map(|(_, result)| result.is_ok()).collect::<Vec<_>>(), [false, true]);
     assert!(later.is_stored() && reconciler.unstored.sealings().eq([due[0]]));
+    reconciler.unstored.start_writing(&due, &reconciler.files, store.log());
+    assert!(!reconciler.unstored.is_writing(), "the failed one waits for its retry");
     stop(vec![node]).await;
 }

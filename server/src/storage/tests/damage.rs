@@ -175,7 +175,7 @@ fn a_fenced_member_with_a_damaged_table_keeps_writing_after_a_shred() {
     batch.save_round(uid(1), &state.round(uid(1)).unwrap()).unwrap();
     batch.delete_chunk(&chunk_key(1));
     batch.write(&state, &applied(3)).unwrap();
-    store.shred(uid(1)).unwrap();
+    store.shred(&[uid(1)]).unwrap();
     assert!(!store.has_round_key(uid(1)));
     store.flush().unwrap();
     store.state_batch().write(&state, &applied(4)).unwrap();

@@ -116,7 +116,7 @@ fn payloads_that_damage_has_hidden_are_deleted_with_their_key() {
         if is_snapshot {
             store.destroy_ended_keys(&empty_state()).unwrap();
         } else {
-            store.shred(uid(1)).unwrap();
+            store.shred(&[uid(1)]).unwrap();
         }
         assert_eq!(stored_bytes(&store, Family::Chunks), 0);
     }
@@ -137,7 +137,7 @@ fn a_journal_restores_its_round_and_does_not_grow_without_limit() {
         apply(&mut state, index, if index % 2 == 0 { command(1) } else { abort.clone() });
         let mut batch = store.state_batch();
         batch.put_chunk(&chunk_key(1), &super::content::chunk()).unwrap();
-        batch.save_publications(state.live_round(uid(1)).unwrap(), [worker.clone()].into()).unwrap();
+        batch.save_publications(state.live_round(uid(1)).unwrap(), &[worker.clone()].into()).unwrap();
         batch.write(&state, &applied(index)).unwrap();
         if index % 45 == 0 {
             let restored;

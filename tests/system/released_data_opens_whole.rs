@@ -11,9 +11,11 @@
 //! | `format-4.tar.xz` | 0.4 (c71060cc) | cluster version 5, killed: series, small hints, plain rounds, keys in one file, Ready rounds without files, a member that is behind, keyed ledgers |
 //! | `format-5.tar.xz` | 0.5 (d82d2b70) | cluster version 6, killed: hashed lists of each kind, signatures, parts, the rounds of killed publishers, a member that is behind, a half-finished graph run |
 //! | `format-6.tar.xz` | 0.6 (3aa3037d) | cluster version 7, killed: URLs, ranges, holes, several sources, shared seeds, a spare list, a rollback that one member has yet to apply, a revocation |
+//! | `format-7.tar.xz` | 0.7 (d94da2fa) | cluster version 7, killed: manifests with the sizes of allowlists, and a finished and a half-finished graph run that denoise |
 
 mod format_5;
 mod format_6;
+mod format_7;
 
 use std::{
     collections::BTreeMap,
@@ -162,7 +164,7 @@ impl Opened {
     /// Runs both graph workers, and returns their results.
     async fn compute_cores(&self, run: &str) -> Result<Vec<String>> {
         let work = async |worker: usize| {
-            let line = format!("parts/{worker}.txt --run {run} --worker worker-{worker} --workers 2");
+            let line = format!("parts/{worker}.txt --run {run} --worker worker-{worker} --workers 2 --epsilon 0.5");
             self.work(&line, &format!("continued-{run}-{worker}.tsv")).await
         };
         try_join_all([work(0), work(1)]).await
@@ -171,7 +173,8 @@ impl Opened {
     /// Runs the graph workers of format 3 and later, and returns their results.
     async fn compute_packed_cores(&self, run: &str) -> Result<Vec<String>> {
         let work = async |name: &str| {
-            let line = format!("parts/{name}.txt --run {run} --worker {name} --workers north,south --packed");
+            let join = format!("--run {run} --worker {name} --workers north,south");
+            let line = format!("parts/{name}.txt {join} --epsilon 0.5 --packed");
             self.work(&line, &format!("continued-{run}-{name}.csv")).await
         };
         try_join_all(NAMED_WORKERS.map(work)).await
@@ -197,7 +200,7 @@ impl Opened {
         let output = Command::new(binary("silhouette-graph")?)
             .arg("cores")
             .args(arguments.split(' '))
-            .args(["--epsilon", "0.5", "--timeout", "1m", "--output", results])
+            .args(["--timeout", "1m", "--output", results])
             .args(["--endpoints", &self.cluster.endpoints().join(",")])
             .current_dir(&self.files)
             .stdin(Stdio::null())

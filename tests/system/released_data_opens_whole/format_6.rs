@@ -21,10 +21,10 @@ fn series_at(opened: &Opened, index: usize, id: &str) -> Result<Series> {
     Ok(series.verified_by([fs::read_to_string(opened.files.join("first.pub"))?.trim().parse()?])?)
 }
 
-/// Checks that each node gives the verdicts that 0.6 gave.
-async fn serves_every_list(opened: &Opened) -> Result<()> {
+/// Checks that each node gives the verdicts that the release gave, for this many lists.
+pub(super) async fn gives_the_verdicts(opened: &Opened, count: usize) -> Result<()> {
     let lists: Verdicts = serde_json::from_slice(&fs::read(opened.files.join("verdicts.json"))?)?;
-    assert_eq!(lists.len(), 7);
+    assert_eq!(lists.len(), count);
     for (id, verdicts) in lists {
         let matched: Vec<_> = verdicts.values().map(|entry| entry.clone().map(String::into_bytes)).collect();
         for index in 0..3 {
@@ -34,6 +34,11 @@ async fn serves_every_list(opened: &Opened) -> Result<()> {
             }
         }
     }
+    Ok(())
+}
+
+async fn serves_every_list(opened: &Opened) -> Result<()> {
+    gives_the_verdicts(opened, 7).await?;
     let in_parts = series_at(opened, 0, "signed-parts/2")?.get_many(["00".repeat(20)]).mode(Mode::Pir).await?;
     assert_eq!(in_parts.answers.traffic().queries, 1, "the parts no longer share their seed");
     let unfinished = series_at(opened, 0, "half-parts/1")?.get("00".repeat(20)).await;
@@ -55,7 +60,7 @@ async fn keeps_its_founding_and_its_revocation(opened: &Opened) -> Result<()> {
 }
 
 /// Runs `series publish` in the archive's root, since sources are recognised by their paths.
-async fn publish(opened: &Opened, arguments: &str) -> Result<Outcome> {
+pub(super) async fn publish(opened: &Opened, arguments: &str) -> Result<Outcome> {
     let mut command = std::process::Command::new(binary("silhouettectl")?);
     command.args(["series", "publish", "--endpoints", &opened.cluster.endpoints().join(",")]);
     command.args(arguments.split(' ')).current_dir(&opened.files);

@@ -68,8 +68,11 @@ help-all:
 ##@ Build and run
 .PHONY: demo build install programs setup clean
 
+# `make debug-image` names these packages too, so that it reuses their build.
+BUILD_DEMO := $(CARGO) build --locked --package silhouette-demo --package silhouette-server --package silhouettectl
+
 demo: setup ## Run rounds on three real nodes (GRAPH=FILE takes an edge list)
-	$(CARGO) build --locked --package silhouette-demo --package silhouette-server --package silhouettectl
+	$(BUILD_DEMO)
 	$(TARGET)/debug/silhouette-demo $(if $(GRAPH),--graph "$(GRAPH)")
 
 build: setup ## Build the optimised binaries, into ~/.cache/silhouette/target/release

@@ -15,9 +15,15 @@ image: $(if $(COMPILE_IN_DOCKER),,build) ## Build and check the container image,
 	deploy/image/build.sh $(if $(COMPILE_IN_DOCKER),,--programs "$(BIN)") "$(IMAGE_REPOSITORY):$(VERSION)"
 	deploy/image/check.sh "$(IMAGE_REPOSITORY):$(VERSION)"
 
-# The same image with unoptimised programs, for tests on kind.
-debug-image: $(if $(COMPILE_IN_DOCKER),,programs)
-	deploy/image/build.sh $(if $(COMPILE_IN_DOCKER),--profile dev,--programs "$(TARGET)/debug")
+# With the packages of `make demo`, Cargo chooses the same features, and compiles only what that has left out.
+debug-image: $(if $(COMPILE_IN_DOCKER),,setup) ## Build the container image quickly, with unoptimised programs
+ifeq ($(COMPILE_IN_DOCKER),)
+	$(BUILD_DEMO) --package silhouette-operator --package silhouette-graph
+	deploy/image/build.sh --programs "$(TARGET)/debug"
+else
+	@echo "image: compiling inside Docker, which cannot reuse what make demo has built" >&2
+	deploy/image/build.sh --profile dev
+endif
 
 test-image: debug-image ## Check the image with unoptimised programs, and its assembly for amd64 and arm64
 	deploy/image/check.sh

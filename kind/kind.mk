@@ -27,10 +27,10 @@ test-api-server: programs kubernetes-programs released-programs ## Test the oper
 test-charts: programs kubernetes-programs platform-servers ## Test the charts with Helm and a real API server, and the alerts with promtool
 	$(TEST) $(TIME_LIMIT) --test charts -- --show-output $(REPORT_TIME) --test-threads $(KUBERNETES_TEST_THREADS)
 
-# In a test, kubelets pull nothing: the image is put on every node. Only long tests need the released programs and the
-# definitions of other projects.
+# In a test, kubelets pull nothing: the image is put on every node. Only long tests need the released programs, the
+# definitions of other projects, a gateway and Helm 3.
 kind-image: kind-programs kind-up debug-image platform-servers \
-	$(if $(TESTS),released-programs $(SILHOUETTE_RELEASED)/$(V0_3_COMMIT)/silhouette-operator platform-definitions traefik)
+	$(if $(TESTS),released-programs $(SILHOUETTE_RELEASED)/$(V0_3_COMMIT)/silhouette-operator platform-definitions traefik helm-3)
 	@tools/get-programs.sh "$(SILHOUETTE_KIND)/bin" helm
 	kind/enter.sh kind load docker-image silhouette:$(VERSION)
 
@@ -60,9 +60,17 @@ docs-charts: docs kubernetes-programs ## Regenerate the charts' READMEs, golden 
 kind-up: ## Start a kind cluster with one control plane and three workers
 	kind/cluster.sh up
 
-kind-demo: kind-up ## Install both charts, run a round of eight workers, and serve a signed list
+UNOPTIMISED := kind: the programs are unoptimised, so do not judge their speed; make kind-demo OPTIMISED=1 builds optimised ones
+
+kind-demo: kind-up ## Install both charts, run ten workers through a failover, and serve a list (OPTIMISED=1 takes the optimised image)
+ifeq ($(OPTIMISED),1)
 	$(MAKE) image
+	kind/demo.sh "$(IMAGE_REPOSITORY):$(VERSION)"
+else
+	$(MAKE) debug-image
+	@echo "$(UNOPTIMISED)" >&2
 	kind/demo.sh
+endif
 
 kind-shell: ## Open a shell with kubectl, helm, kind and docker for that cluster
 	kind/enter.sh
@@ -71,7 +79,7 @@ kind-down: ## Delete the cluster, and keep what was fetched or built
 	kind/cluster.sh down
 
 ##@ Programs of other projects: from the PATH, else from conda-forge, else built with Go
-.PHONY: tools kubernetes-programs etcd traefik platform-servers platform-definitions platform-registry
+.PHONY: tools kubernetes-programs etcd traefik helm-3 platform-servers platform-definitions platform-registry
 
 tools: ## Get grpcurl for the documentation's examples
 	@tools/get-programs.sh "$(SILHOUETTE_TOOLS)" grpcurl
@@ -86,6 +94,9 @@ etcd: ## Build the pinned etcd for benchmarks
 
 traefik:
 	@SILHOUETTE_PROGRAMS_FROM='path conda-forge' tools/get-programs.sh "$(SILHOUETTE_TOOLS)/platform" traefik
+
+helm-3:
+	@SILHOUETTE_PROGRAMS_FROM='path conda-forge' SILHOUETTE_PROGRAMS_MAJOR=3 tools/get-programs.sh "$(SILHOUETTE_TOOLS)/helm-3" helm
 
 platform-servers platform-definitions platform-registry: platform-%:
 	@tests/tools/fetch-platform.sh "$(SILHOUETTE_TOOLS)/platform" $*

@@ -7,6 +7,7 @@
 #   go           a pinned module, built here
 #   installer    for the programs that have no such module: cargo install, go install or the system's package
 # Programs of one module that are named together come from one source, in one version. See versions.env for the versions.
+# SILHOUETTE_PROGRAMS_MAJOR selects the settings of an older major version there, such as HELM_3_CONDA for 3.
 set -euo pipefail
 
 say() { echo "programs: $*" >&2; }
@@ -150,5 +151,5 @@ for module in $(for program; do module_of "$program"; done | awk '!seen[$0]++');
     for program; do
         if [ "$(module_of "$program")" = "$module" ]; then group+=("$program"); fi
     done
-    get "$module" "${group[@]}"
+    get "$module${SILHOUETTE_PROGRAMS_MAJOR:+-$SILHOUETTE_PROGRAMS_MAJOR}" "${group[@]}"
 done

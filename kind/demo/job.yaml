@@ -7,7 +7,8 @@ metadata:
 spec:
   completionMode: Indexed
   completions: @WORKERS@
-  parallelism: @WORKERS@
+  # demo.sh raises this when it deletes the leader.
+  parallelism: @AT_FIRST@
   backoffLimit: 8
   template:
     spec:

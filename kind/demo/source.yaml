@@ -1,4 +1,4 @@
-# The web server from which the demonstration downloads its list. It serves the ConfigMap `source`; demo.sh sets the image.
+# The web server from which the demonstration downloads its list. It serves the ConfigMap `source`.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -23,7 +23,7 @@ spec:
           configMap: {name: source}
       containers:
         - name: httpd
-          image: "@IMAGE@"
+          image: busybox:1.37
           command: [busybox, httpd, -f, -p, "8080", -h, /files]
           readinessProbe:
             tcpSocket: {port: 8080}

@@ -54,8 +54,8 @@ proxy() {
     one "$1" "$node_programs/kube-proxy" /usr/local/bin/kube-proxy
 }
 
-# The storage provisioner's helper, which creates and removes folders.
-helper() {
+# A shell with the common commands.
+busybox() {
     docker cp "$container:/bin/busybox" "$work/busybox"
     mkdir -p "$work/image/bin"
     for applet in $("$work/busybox" --list); do ln -sf busybox "$work/image/bin/$applet"; done
@@ -85,4 +85,7 @@ done
 pause "$(sed -n 's/ *sandbox_image = "\(.*\)"/\1/p' "$kind_source/images/base/files/etc/containerd/config.toml")"
 one "$(sed -n 's/^const storageProvisionerImage = "\(.*\)"/\1/p' "$storage")" \
     "$node_programs/local-path-provisioner" /usr/local/bin/local-path-provisioner
-helper "$(sed -n 's/^const storageHelperImage = "\(.*\)"/\1/p' "$storage")"
+# The storage provisioner's helper, which creates and removes folders.
+busybox "$(sed -n 's/^const storageHelperImage = "\(.*\)"/\1/p' "$storage")"
+# The examples and the demonstration name this image, which our nodes could not pull.
+busybox busybox:1.37

@@ -11,7 +11,7 @@ use silhouette_harness::cluster::Cluster;
 
 use super::{
     lookups::compare,
-    narration::{Narration, Row},
+    narration::{Narration, Row, kilobytes},
 };
 
 const SERIES: &str = "blocklist";
@@ -49,7 +49,7 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration) -> Result<Vec<R
         let tally = compare(&answers, Mode::Pir, &[is_listed.then_some(&Vec::new())])?;
         let verdict = if is_listed { format!("listed under {}", site(VISITED)) } else { "not listed".to_owned() };
         narration.say(&format!("a new client checks the signature, and learns that {url} is {verdict}"));
-        narration.say(&format!("that took {:.0} KB, none of which reveals the URL", tally.bytes as f64 / 1_000.0));
+        narration.say(&format!("PIR: that took {}, none of which reveals the URL", kilobytes(tally.bytes)));
         rows.push(Row { round, pairs: published.pairs, to_ready, tally });
     }
 

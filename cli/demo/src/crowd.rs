@@ -18,6 +18,7 @@ use super::{
     WORKERS,
     lookups::{Pairs, Tally, look_up, sum},
     narration::{Narration, Row},
+    steps::wait_until_ready,
 };
 
 const ROUND: &str = "crowd";
@@ -28,7 +29,7 @@ const CHUNK_BYTES: usize = 32 << 10;
 /// Percentage of all bytes that are durable when the leader is killed.
 const KILL_AT_PERCENT: u64 = 25;
 
-/// Lookups that each worker forces through private queries at each node: 8 x 3 x 24 = 576 in all.
+/// Lookups that each worker forces through private queries at each node: 10 x 3 x 24 = 720 in all.
 const FORCED: u64 = 24;
 /// Of those, keys that nobody published.
 const ABSENT: u64 = 4;
@@ -37,19 +38,16 @@ const AUTOMATIC: u64 = 200;
 
 pub(super) async fn run(cluster: &mut Cluster, narration: Narration) -> Result<Vec<Row>> {
     Narration::title(&format!("round 2: {PAIRS} pairs, and the leader is killed"));
-    let spec = RoundSpec::for_workers(WORKERS).values_of(VALUE_BYTES);
+    let spec = RoundSpec::for_workers(WORKERS).max_pairs(PAIRS).values_of(VALUE_BYTES);
     let round = cluster.client()?.start_round(ROUND, &spec).await?.uid;
     let leader = cluster.leader().await?;
     narration.say(&format!("round {ROUND} is open; the leader is {}", cluster.node(leader).name()));
 
     let begun = Instant::now();
     publish(cluster, leader, round, narration).await?;
-    let killed = cluster.node(leader).name().to_owned();
+    let to_ready = wait_until_ready(&cluster.client()?, round, begun, narration).await?;
     cluster.node_mut(leader).start().await?;
-    narration.say(&format!("{killed} has restarted"));
-    cluster.client()?.wait(round).await?;
-    let to_ready = begun.elapsed();
-    narration.say(&format!("the round is Ready {:.2} s after the first publication", to_ready.as_secs_f64()));
+    narration.say(&format!("{} has restarted, and catches up with the others", cluster.node(leader).name()));
     let leads = cluster.leader().await?;
     cluster.all_ready().await?;
     narration.say(&format!("the leader is {}; all three nodes are ready again", cluster.node(leads).name()));
@@ -60,7 +58,7 @@ pub(super) async fn run(cluster: &mut Cluster, narration: Narration) -> Result<V
         let clients = (0..WORKERS).map(|_| cluster.client_of(index)).collect::<Result<Vec<_>>>()?;
         let (forced, auto) = look_up_at(clients, round, &truth).await?;
         narration.say(&format!(
-            "{}: {} private queries, {} wrong; {} keys by {}, {} wrong",
+            "PIR at {}: {} private queries, {} wrong; {} keys by {}, {} wrong",
             node.name(),
             forced.lookups,
             forced.wrong,

@@ -17,9 +17,10 @@ use super::{
     graph::{Graph, Mean},
     lookups::{Pairs, Tally, look_up, sum},
     narration::{Narration, Row},
+    steps::wait_until_ready,
 };
 
-/// Lookups that each worker forces through private queries, absent keys among them: 8 x 66 = 528 per round.
+/// Lookups that each worker forces through private queries, absent keys among them: 10 x 66 = 660 per round.
 const FORCED: usize = 66;
 /// Of those, names of vertices that do not exist.
 const ABSENT: usize = 6;
@@ -37,23 +38,33 @@ struct Report {
 pub(super) async fn run(cluster: &Cluster, narration: Narration, name: &str, graph: &Graph) -> Result<Vec<Row>> {
     Narration::title(&format!("round 1, {name}: {} vertices, {} edges", graph.order(), graph.size()));
     let id = format!("degrees/{name}");
-    let spec = RoundSpec::for_workers(WORKERS).values_of(VALUE_BYTES);
+    let spec = RoundSpec::for_workers(WORKERS).max_pairs(graph.order() as u64).values_of(VALUE_BYTES);
     let round = cluster.client()?.start_round(&id, &spec).await?.uid;
     narration.say(&format!("round {id} is open for {WORKERS} workers"));
 
     let graph = Arc::new(graph.clone());
     let truth: Pairs = graph.vertices().map(|vertex| (key(vertex), value(graph.degree(vertex)))).collect();
     let truth = Arc::new(truth);
-    let begun = Instant::now();
     let workers = (0..WORKERS).map(|number| {
-        let worker = Worker { number, round, graph: Arc::clone(&graph), truth: Arc::clone(&truth), narration };
-        let client = cluster.client();
-        async move { tokio::spawn(worker.run(client?, begun)).await? }
+        let (graph, truth) = (Arc::clone(&graph), Arc::clone(&truth));
+        let vertices = graph.vertices().filter(|vertex| vertex % u64::from(WORKERS) == u64::from(number)).collect();
+        Ok(Worker {
+            name: format!("worker-{number}"),
+            client: cluster.client()?,
+            vertices,
+            round,
+            graph,
+            truth,
+            narration,
+        })
     });
-    let reports = try_join_all(workers).await?;
+    let workers = workers.collect::<Result<Vec<_>>>()?;
+    let begun = Instant::now();
+    try_join_all(workers.iter().map(Worker::publish)).await?;
+    let to_ready = wait_until_ready(&cluster.client()?, round, begun, narration).await?;
+    let readers = workers.into_iter().map(|worker| async { tokio::spawn(worker.read_neighbours()).await? });
+    let reports = try_join_all(readers).await?;
 
-    let to_ready = reports.iter().map(|(ready, _)| ready.duration_since(begun)).min().context("no worker ran")?;
-    let reports: Vec<_> = reports.into_iter().map(|(_, report)| report).collect();
     let everything = graph.mean_neighbour_degree(&graph.vertices().collect::<Vec<_>>());
     let found = reports.iter().fold(Mean::default(), |all, report| Mean {
         sum: all.sum + report.mean.sum,
@@ -70,7 +81,9 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration, name: &str, gra
 
 /// A worker and its partition of the graph.
 struct Worker {
-    number: u32,
+    name: String,
+    client: Client,
+    vertices: Vec<u64>,
     round: RoundUid,
     graph: Arc<Graph>,
     truth: Arc<Pairs>,
@@ -78,44 +91,43 @@ struct Worker {
 }
 
 impl Worker {
-    async fn run(self, client: Client, begun: Instant) -> Result<(Instant, Report)> {
-        let name = format!("worker-{}", self.number);
-        let mine: Vec<u64> =
-            self.graph.vertices().filter(|vertex| vertex % u64::from(WORKERS) == u64::from(self.number)).collect();
-        let pairs: Vec<_> = mine.iter().map(|&vertex| (key(vertex), value(self.graph.degree(vertex)))).collect();
-        client.publish(self.round, &name, pairs).await.with_context(|| format!("{name} cannot publish"))?;
-        self.narration.say(&format!("{name} has published {} degrees", mine.len()));
-        client.wait(self.round).await?;
-        let ready = Instant::now();
-        if self.number == 0 {
-            self.narration
-                .say(&format!("the round is Ready {:.2} s after the first publication", (ready - begun).as_secs_f64()));
-        }
+    /// Publishes the degrees of its own vertices.
+    async fn publish(&self) -> Result<()> {
+        let Self { name, client, vertices, .. } = self;
+        let pairs = vertices.iter().map(|&vertex| (key(vertex), value(self.graph.degree(vertex))));
+        client.publish(self.round, name, pairs).await.with_context(|| format!("{name} cannot publish"))?;
+        self.narration.say(&format!("{name} has published {} degrees", vertices.len()));
+        Ok(())
+    }
 
-        let neighbours: BTreeSet<u64> = mine.iter().flat_map(|&vertex| self.graph.neighbours(vertex)).collect();
+    /// Looks up the degrees of their neighbours.
+    async fn read_neighbours(self) -> Result<Report> {
+        let Self { name, client, vertices, .. } = &self;
+        client.wait(self.round).await?;
+        let neighbours: BTreeSet<u64> = vertices.iter().flat_map(|&vertex| self.graph.neighbours(vertex)).collect();
         let neighbours: Vec<u64> = neighbours.into_iter().collect();
         let keys: Vec<_> = neighbours.iter().copied().map(key).collect();
-        let (values, auto) = look_up(&client, self.round, keys, Mode::Auto, &self.truth).await?;
+        let (values, auto) = look_up(client, self.round, keys, Mode::Auto, &self.truth).await?;
         let degrees: HashMap<u64, u64> = neighbours
             .iter()
             .copied()
             .zip(values)
             .filter_map(|(vertex, value)| Some((vertex, degree(&value?)?)))
             .collect();
-        let next_to = mine.iter().flat_map(|&vertex| self.graph.neighbours(vertex));
+        let next_to = vertices.iter().flat_map(|&vertex| self.graph.neighbours(vertex));
         let mean = Mean::of(next_to.filter_map(|neighbour| degrees.get(&neighbour).copied()));
-        let plain = self.graph.mean_neighbour_degree(&mine);
+        let plain = self.graph.mean_neighbour_degree(vertices);
         ensure!(mean == plain, "{name} found mean neighbour degree {mean}; it is {plain}");
 
-        let (_, forced) = look_up(&client, self.round, self.forced_keys(&neighbours), Mode::Pir, &self.truth).await?;
+        let (_, forced) = look_up(client, self.round, self.forced_keys(&neighbours), Mode::Pir, &self.truth).await?;
         self.narration.say(&format!(
-            "{name}: mean neighbour degree {mean} of {} neighbours ({}); {} private queries, {} wrong",
+            "{name}: mean neighbour degree {mean} of {} neighbours ({}); PIR: {} private queries, {} wrong",
             neighbours.len(),
             auto.methods(),
             forced.lookups,
             forced.wrong
         ));
-        Ok((ready, Report { mean, forced, auto }))
+        Ok(Report { mean, forced, auto })
     }
 
     /// Keys of neighbours, repeated if there are too few, and of vertices that do not exist.

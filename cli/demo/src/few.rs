@@ -9,6 +9,7 @@ use silhouette_harness::cluster::Cluster;
 use super::{
     lookups::{Pairs, look_up},
     narration::{Narration, Row},
+    steps::wait_until_ready,
 };
 
 const ROUND: &str = "few";
@@ -26,13 +27,7 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration) -> Result<Vec<R
     narration.say("worker silent has published nothing");
     client.publish(round, "talkative", PAIRS).await?;
     narration.say("worker talkative has published three pairs");
-    let ready = client.wait(round).await?;
-    let to_ready = begun.elapsed();
-    narration.say(&format!(
-        "the round is Ready {:.2} s after the first publication; its size is that of {} pairs",
-        to_ready.as_secs_f64(),
-        ready.capacity.unwrap_or_default()
-    ));
+    let to_ready = wait_until_ready(&client, round, begun, narration).await?;
 
     let truth: Pairs = PAIRS.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
     let keys = || PAIRS.into_iter().map(|(key, _)| key).chain(ABSENT);
@@ -40,7 +35,7 @@ pub(super) async fn run(cluster: &Cluster, narration: Narration) -> Result<Vec<R
     let (_, forced) = look_up(&client, round, forced, Mode::Pir, &truth).await?;
     let (_, auto) = look_up(&client, round, keys().map(Vec::from).collect(), Mode::Auto, &truth).await?;
     narration.say(&format!(
-        "{} private queries, {} wrong; {} keys by {}, {} wrong",
+        "PIR: {} private queries, {} wrong; {} keys by {}, {} wrong",
         forced.lookups,
         forced.wrong,
         auto.lookups,

@@ -2,7 +2,7 @@
 //!
 //! | round | shows |
 //! |---|---|
-//! | `degrees` | eight workers, each with a partition of a graph, learn the mean degree of their vertices' neighbours |
+//! | `degrees` | ten workers, each with a partition of a graph, learn the mean degree of their vertices' neighbours |
 //! | `crowd` | 100,000 pairs, while the leader is killed; lookups on every node |
 //! | `few` | a round of three pairs, and a worker that publishes nothing |
 //! | `blocklist/N` | a series: a signed list of domains that is replaced under its name, and a verified lookup of a URL |
@@ -16,6 +16,7 @@ mod few;
 mod graph;
 mod lookups;
 mod narration;
+mod steps;
 
 use std::{
     fs,
@@ -36,7 +37,7 @@ use self::{
 };
 
 /// Workers of the large rounds.
-const WORKERS: u32 = 8;
+const WORKERS: u32 = 10;
 
 /// Runs three silhouette-server processes on loopback and some rounds on them, and checks every answer.
 ///
@@ -130,8 +131,10 @@ async fn form(cluster: &mut Cluster, narration: Narration) -> Result<()> {
     }
     cluster.form().await.context("cannot form a cluster")?;
     let leader = cluster.leader().await?;
-    narration
-        .say(&format!("silhouettectl cluster create: three voters, the leader is {}", cluster.node(leader).name()));
+    narration.say(&format!(
+        "silhouettectl cluster create: three Raft voters, the leader is {}",
+        cluster.node(leader).name()
+    ));
     Ok(())
 }
 

@@ -40,6 +40,11 @@ fn print(text: &str) {
     let _ = writeln!(io::stdout().lock(), "{text}");
 }
 
+/// A size for a sentence, such as "84 KB".
+pub(super) fn kilobytes(bytes: u64) -> String {
+    format!("{:.0} KB", bytes as f64 / 1_000.0)
+}
+
 /// Spaces between the columns of the table.
 const GAP: u16 = 3;
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tries dist/ as a user would, outside the checkout: verifies the checksums, unpacks the programs, installs the packages,
-# runs the README's sessions and the first example of docs/guides/python-graphs.md, and lets both packages check a signed list.
+# runs the sessions of the README and of docs/getting-started.md and the first example of docs/guides/python-graphs.md, and lets
+# both packages check a signed list.
 # HELM names that program, if it is not on the PATH.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
@@ -48,14 +49,15 @@ run_session() {
         fail "the example printed something else: $(cat "$1.sh" "$1.log")"
 }
 
-check_readme() {
+# check_page NAME PAGE: runs the page's sessions, in a folder that has a clone's examples of graphs.
+check_page() {
     # A command may continue on the next line.
-    blocks console "$checkout/README.md" | awk '{ if (sub(/\\$/, "")) printf "%s", $0; else print }' >session
-    varies=$(sed -n 's/^<!-- varies: \(.*\) -->$/\1/p' "$checkout/README.md" | paste -s -d '|' -)
-    grep -vE '^(\$ |$)' session | sed -E "s/$varies/.../g" >expected || fail "README.md shows no session with output"
-    mkdir graph
+    blocks console "$checkout/$2" | awk '{ if (sub(/\\$/, "")) printf "%s", $0; else print }' >session
+    varies=$(sed -n 's/^<!-- varies: \(.*\) -->$/\1/p' "$checkout/$2" | paste -s -d '|' -)
+    grep -vE '^(\$ |$)' session | sed -E "${varies:+s/$varies/.../g}" >expected || fail "$2 shows no session with output"
+    mkdir -p graph
     cp -R "$checkout/graph/examples" graph/
-    sed -n 's/^\$ //p' session | run_session readme expected
+    sed -n 's/^\$ //p' session | run_session "$1" expected
 }
 
 # check_signed_list NAME COMMAND...: publishes a signed list. The command gets its public key and another one. With each, it
@@ -161,7 +163,8 @@ unset ${!SILHOUETTE*} PYTHONPATH
 
 check_size
 check_images
-check_readme
+check_page readme README.md
+check_page tutorial docs/getting-started.md
 check_wheel
 check_npm_package
 check_extension

@@ -21,6 +21,7 @@ mod mirror;
 mod origin;
 mod reference;
 mod sections;
+mod silhouette_db;
 mod yaml;
 
 use std::{env, net::SocketAddr, num::NonZeroUsize, path::PathBuf, thread};
@@ -41,6 +42,7 @@ pub use sections::{
     MemorySection, PublishingSection, RaftSection, ReadinessSection, RetrievalSection, ShutdownSection, StorageSection,
     TlsSection, WatchingSection, WebSection,
 };
+pub use silhouette_db::advice_for_silhouette_db;
 
 use crate::process::Allowance;
 

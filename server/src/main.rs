@@ -11,7 +11,7 @@ use std::{
 
 use clap::Parser as _;
 use silhouette_server::{
-    config::{Arguments, EffectiveConfiguration, Settings, reference},
+    config::{Arguments, EffectiveConfiguration, Settings, advice_for_silhouette_db, reference},
     daemon::{self, NodeError},
     process::{self, Allowance},
     telemetry::{self, Traces},
@@ -56,7 +56,10 @@ fn main() -> ExitCode {
         ("cannot disable core dumps, which would contain secrets", process::forbid_core_dumps()),
         ("cannot raise the limit on open files", process::raise_open_files()),
     ];
-    let arguments = Arguments::parse();
+    let arguments = match Arguments::try_parse() {
+        Ok(arguments) => arguments,
+        Err(error) => return refuse(&error),
+    };
     if arguments.print_config_reference {
         print(&reference());
         return ExitCode::SUCCESS;
@@ -115,6 +118,15 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(NodeError::StorageRecovered) => start_again(),
         Err(error) => complain(FAILED, &error),
+    }
+}
+
+/// Answers a command line that clap has not accepted. That includes requests for the help or the version.
+fn refuse(error: &clap::Error) -> ExitCode {
+    let words: Option<Vec<_>> = env::args_os().skip(1).map(|word| word.into_string().ok()).collect();
+    match words.filter(|_| error.use_stderr()).and_then(|words| advice_for_silhouette_db(&words)) {
+        Some(advice) => complain(MISUSED, &advice),
+        None => error.exit(),
     }
 }
 

@@ -179,7 +179,8 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id and another spec exists,
     /// `ROUND_ID_RETIRED` if the id was in use within the last 24 hours, and `MEMORY_BUDGET_EXCEEDED`,
-    /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round.
+    /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. With
+    /// [`RoundSpec::max_pairs`], a small round needs far less memory.
     /// [`Error::Precondition`] with `UNIMPLEMENTED` if a node is too old for an option; the round then exists without it.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
         self.start_part(id.into(), spec, PartOptions::default()).await
@@ -268,7 +269,7 @@ impl Client {
     /// use silhouette_client::RoundSpec;
     ///
     /// # async fn run(client: silhouette_client::Client) -> Result<(), silhouette_client::Error> {
-    /// let spec = RoundSpec::for_workers(16).plain();
+    /// let spec = RoundSpec::for_workers(16).max_pairs(16).plain();
     /// let round = client.start_and_publish("step-1", &spec, "worker-0", [("worker-0", "12")]).await?.round;
     /// client.wait(round).and_download().await?;
     /// let values = client.get_many(round, ["worker-1", "worker-2"]).await?;

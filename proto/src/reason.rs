@@ -113,7 +113,7 @@ reasons! {
         TooManyPairs = "TOO_MANY_PAIRS", ResourceExhausted;
         /// The publication would exceed the maximum total size of a round's pairs.
         RoundTooLarge = "ROUND_TOO_LARGE", ResourceExhausted;
-        /// The round needs more memory than other rounds leave free.
+        /// The round needs more memory than is left. It needs less with a lower `max_pairs`.
         MemoryBudgetExceeded = "MEMORY_BUDGET_EXCEEDED", ResourceExhausted;
         /// The maximum number of rounds has been reached.
         TooManyRounds = "TOO_MANY_ROUNDS", ResourceExhausted;

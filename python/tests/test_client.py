@@ -11,12 +11,13 @@ import sys
 import termios
 import warnings
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import numpy as np
 import pytest
 
 import silhouette_graph
-from nodes import PROGRAMS
+from nodes import PROGRAMS, running_node
 from silhouette_client import (
     AsyncClient,
     Client,
@@ -39,6 +40,16 @@ def publish_alone(client: Client, id: str, pairs: Pairs, value_type: type[Value]
     round = client.start_round(id, RoundSpec(workers=1))
     client.publish(round, "worker-0", pairs, value_type=value_type)
     return client.wait(round)
+
+
+def test_a_round_that_does_not_fit_is_told_which_argument_helps(tmp_path: Path) -> None:
+    configuration = tmp_path / "node.yaml"
+    configuration.write_text(f"memory: {{budget_bytes: {64 << 20}}}")
+    with running_node(tmp_path, "--dev", "--config", str(configuration)) as address, connect(address) as client:
+        with pytest.raises(RefusedError, match="max_pairs= in Python") as refused:
+            client.start_round("small", RoundSpec(workers=1))
+        assert refused.value.reason == "MEMORY_BUDGET_EXCEEDED"
+        assert 0 < client.start_round("small", RoundSpec(workers=1, max_pairs=1000)).reserved_bytes < 64 << 20
 
 
 def test_a_round_is_described_as_it_goes_on(client: Client) -> None:

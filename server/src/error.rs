@@ -16,7 +16,7 @@ pub(crate) use status::{PUSHBACK, REVOKED};
 
 use crate::{
     ids::{ClusterId, InstanceId, LogIndex, MemberId, RoundId, RoundUid, WorkerName},
-    state::{FieldViolation, PhaseName, Rejection},
+    state::{FieldViolation, MemorySize, PhaseName, Rejection},
 };
 
 /// A round, as the caller identified it.
@@ -238,17 +238,23 @@ pub enum ApiError {
     AuditLogBlocked,
     /// A round needs more memory than the caller's grant has left.
     #[error(
-        "round {id} needs {bytes} bytes of memory on each member, but only {limit} are left of the budget that the \
-         caller's grant gives to the rounds {rounds}; allow fewer pairs or shorter values, have some of them deleted, or \
-         have `memory` raised in the grant"
+        "round {id} needs {} of memory on each node, but only {} is left of the share that the caller's grant gives to \
+         the rounds {rounds}",
+        MemorySize::Needed(*bytes),
+        MemorySize::Available(*limit)
     )]
     GrantBudgetExceeded {
         id: RoundId,
         bytes: u64,
         limit: u64,
+        /// All the memory that the grant gives, in bytes.
+        share: u64,
         /// The grant's patterns.
         rounds: String,
     },
+    /// The cluster or a grant has too little memory for a round. The advice changes nothing but the message.
+    #[error("{refusal}. {advice}")]
+    WithMemoryAdvice { refusal: Box<Self>, advice: String },
     /// The rounds of the caller's grant have used up their share of the cluster's.
     #[error(
         "the caller's grant allows at most {limit} {} among {rounds}; have some of them deleted, or have `openRounds` \

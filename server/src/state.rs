@@ -44,6 +44,7 @@ pub use limits::Limits;
 pub(crate) use limits::{MAX_CHUNK_BYTES, MAX_MS};
 use lookup::Lookup;
 pub use member::{Configuration, MemberRecord, MemberState, RaftConfiguration};
+pub(crate) use outcome::MemorySize;
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
 pub use publication::{ChunkKey, CommittedUpload, Publication, StagedUpload, check_pairs};
 pub use revoked::RevokedEntries;

@@ -24,7 +24,7 @@ use crate::{
 #[derive(Debug, Subcommand)]
 #[command(before_help = "\
 Examples:
-  silhouettectl round start levels-1 --workers 2
+  silhouettectl round start levels-1 --workers 2 --max-pairs 1000
   silhouettectl round publish levels-1 --worker w0 --from levels.tsv
   silhouettectl round wait levels-1
   silhouettectl round get levels-1 vertex-17")]
@@ -73,6 +73,7 @@ impl RoundCommand {
 #[command(before_help = "\
 Examples:
   silhouettectl round list
+  silhouettectl round list -o wide
   silhouettectl round list -o name
   silhouettectl round list -o json |
     jq '.[] | select(.phase == \"Ready\").roundId'")]

@@ -219,8 +219,11 @@ impl RoundSpec {
         Self::new(Workers::Named(names.into_iter().map(Into::into).collect()))
     }
 
-    /// Sets the maximum number of pairs. The encoding's size then depends only on this number, not on the published
-    /// pairs.
+    /// Sets the maximum number of pairs of all workers together. The encoding's size then depends only on this number,
+    /// not on the published pairs.
+    ///
+    /// Nodes reserve memory for this many pairs until the round is Ready. Without a bound, they reserve it for the
+    /// cluster's limit, which normally takes hundreds of MiB.
     #[must_use]
     pub fn max_pairs(mut self, pairs: u64) -> Self {
         self.max_pairs = Some(pairs);

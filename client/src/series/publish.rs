@@ -14,7 +14,7 @@ use silhouette_pir::okvs::MIN_CAPACITY;
 use super::{
     Baseline, Pruning, Series,
     pruning::{Successor, expiry_of, is_list},
-    replacing::{DEADLINE, list_spec, not_pruned, spec_within},
+    replacing::{DEADLINE, list_spec, missing_memory, not_pruned, spec_within},
     safeguards::{PROTECTED_ENTRIES, Shrinkage, Suspicion, check_min_keys, judge_keys},
 };
 use crate::{
@@ -158,13 +158,18 @@ fn rough_pairs(list: &Round) -> Option<u64> {
     of_short_list.map(|bound| bound / 100 * 100).or(list.capacity.filter(|capacity| *capacity > MIN_CAPACITY))
 }
 
-/// Adds to a refusal for lack of room which of the series' rounds can be deleted.
+/// Adds to a refusal for lack of room which of the series' rounds can be deleted, unless that would free too little memory.
 fn name_spare_list(mut error: Error, rounds: &[Round]) -> Error {
-    let mut ready = rounds.iter().filter(|round| round.phase == Phase::Ready);
+    let ready = rounds.iter().filter(|round| round.phase == Phase::Ready);
     let in_service = ready.clone().rfind(|round| !round.lost).map(|round| round.uid);
+    let mut spare = ready.filter(|round| is_list(round) && Some(round.uid) != in_service);
+    // Before cluster version 6, nodes send 0 for every round.
+    let spare_bytes: u64 = spare.clone().map(|round| round.reserved_bytes).sum();
+    let is_enough = spare_bytes == 0 || missing_memory(&error).is_none_or(|bytes| bytes <= spare_bytes);
     if let Error::Refused(refusal) = &mut error
         && (refusal.is(Reason::MemoryBudgetExceeded) || refusal.is(Reason::TooManyRounds))
-        && let Some(Round { id, .. }) = ready.find(|round| is_list(round) && Some(round.uid) != in_service)
+        && is_enough
+        && let Some(Round { id, .. }) = spare.next()
     {
         refusal
             .advise(&format!("readers do not need {id}, so you can make room with `silhouettectl round delete {id}`"));

@@ -32,6 +32,13 @@ pub(super) fn in_service(rounds: &[Round]) -> Option<&Round> {
     rounds.iter().rfind(|round| round.is_published_list())
 }
 
+/// How many more bytes the nodes would need, if they have refused a round for lack of memory.
+pub(super) fn missing_memory(error: &Error) -> Option<u64> {
+    let Error::Refused(refusal) = error else { return None };
+    let number = |name| refusal.metadata(name)?.parse::<u64>().ok();
+    refusal.is(Reason::MemoryBudgetExceeded).then_some(number("bytes")?.saturating_sub(number("limit")?))
+}
+
 /// The numbers to try for the round after `last`.
 ///
 /// The ids of deleted rounds cannot be used for a day, and there may be thousands of them, so the steps double. After the first

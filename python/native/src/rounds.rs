@@ -154,6 +154,7 @@ impl<'py> IntoPyObject<'py> for DataClass<Round> {
         fields.set_item("hashed", round.hashed_list().map(DataClass))?;
         fields.set_item("parts", PyTuple::new(py, round.parts.iter().map(ToString::to_string))?)?;
         fields.set_item("is_part", round.is_part)?;
+        fields.set_item("reserved_bytes", round.reserved_bytes)?;
         fields.set_item("spec", describe_spec(py, round.spec)?)?;
         create(py, "Round", &fields)
     }

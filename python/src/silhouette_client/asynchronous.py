@@ -46,7 +46,7 @@ class AsyncClient(Connection):
         >>> from silhouette_client import RoundSpec, connect_async
         >>> async def exchange():
         ...     async with connect_async() as client:
-        ...         levels = await client.start_round("levels-2", RoundSpec(workers=2))
+        ...         levels = await client.start_round("levels-2", RoundSpec(workers=2, max_pairs=1000))
         ...         await asyncio.gather(
         ...             client.publish(levels, "worker-0", {"vertex-1": 3}),
         ...             client.publish(levels, "worker-1", {"vertex-2": 5}),

@@ -56,7 +56,7 @@ class Client(Connection):
 
         >>> from silhouette_client import RoundSpec, connect
         >>> with connect() as client:
-        ...     degrees = client.start_round("degrees-1", RoundSpec(workers=1))
+        ...     degrees = client.start_round("degrees-1", RoundSpec(workers=1, max_pairs=1000))
         ...     published = client.publish(degrees, "worker-0", {"vertex-17": 3, "vertex-4": 11})
         ...     ready = client.wait(degrees)
         ...     client.get(degrees, "vertex-17", int)
@@ -80,7 +80,7 @@ class Client(Connection):
             value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
 
         >>> with connect() as client:
-        ...     ranks = client.start_round("ranks-1", RoundSpec(workers=1, fixed_value_bytes=8))
+        ...     ranks = client.start_round("ranks-1", RoundSpec(workers=1, max_pairs=1000, fixed_value_bytes=8))
         ...     client.publish(ranks, "worker-0", ((vertex, vertex / 2) for vertex in range(100)))
         Published(pairs=100, already=False, unchecked=False)
         """
@@ -160,7 +160,7 @@ class Client(Connection):
                 whichever transfers fewer bytes.
 
         >>> with connect() as client:
-        ...     names = client.start_round("names-1", RoundSpec(workers=1))
+        ...     names = client.start_round("names-1", RoundSpec(workers=1, max_pairs=1000))
         ...     published = client.publish(names, "worker-0", {1: "one", 2: "two"})
         ...     client.get_many(client.wait(names), [2, 3], str, exactly=10)
         ['two', None]
@@ -184,7 +184,7 @@ class Client(Connection):
 
         >>> import numpy as np
         >>> with connect() as client:
-        ...     levels = client.start_round("levels-1", RoundSpec(workers=1, value_type=int))
+        ...     levels = client.start_round("levels-1", RoundSpec(workers=1, max_pairs=1000, value_type=int))
         ...     published = client.publish_array(levels, "worker-0", np.arange(4), np.array([0, 10, 20, 30]))
         ...     found = client.get_array(client.wait(levels), [[1, 2], [3, 4]])
         >>> print(found)

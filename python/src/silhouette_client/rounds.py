@@ -16,7 +16,7 @@ Phase = Literal["open", "sealed", "ready", "failed", "expired", "unknown"]
 class RoundSpec:
     """The options of a round, for `Client.start_round`. Every worker must pass the same options.
 
-    >>> spec = RoundSpec(workers=8, value_type=int, expected_lookups=40)
+    >>> spec = RoundSpec(workers=8, max_pairs=10_000, value_type=int, expected_lookups=40)
     >>> spec.fixed_value_bytes
     8
     """
@@ -25,7 +25,11 @@ class RoundSpec:
     """The workers that must publish: a number, or their names."""
 
     max_pairs: int | None = None
-    """The maximum number of pairs. It determines how much memory the nodes reserve, and hides the actual number."""
+    """The maximum number of pairs of all workers together. It fixes the encoding's size, and hides the actual number.
+
+    Nodes reserve memory for this many pairs until the round is ready. Without a bound, they reserve it for the
+    cluster's limit, which normally takes hundreds of MiB.
+    """
 
     max_value_bytes: int = 64
     """Maximum length of a value."""
@@ -160,6 +164,9 @@ class Round:
 
     is_part: bool = field(default=False, repr=False)
     """Whether the round is a part of a large list, other than the last. Deleting it deletes the whole list."""
+
+    reserved_bytes: int = field(default=0, repr=False)
+    """The memory that the round reserves on each node. It is 0 before cluster version 6."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

@@ -278,7 +278,7 @@ fn check_memory(
     if limit >= bytes {
         return Ok(());
     }
-    Err(ApiError::GrantBudgetExceeded { id: id.clone(), bytes, limit, rounds: patterns([grant]) })
+    Err(ApiError::GrantBudgetExceeded { id: id.clone(), bytes, limit, share: budget, rounds: patterns([grant]) })
 }
 
 /// The patterns of rounds in these grants, as a list.

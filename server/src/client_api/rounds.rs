@@ -4,6 +4,7 @@ mod admission;
 mod batch;
 mod comparison;
 mod manifest;
+mod memory_advice;
 mod publish;
 mod start;
 mod upload;

@@ -42,7 +42,7 @@ impl ApiError {
             Self::StorageFailed => Reason::StorageFailed,
             Self::DiskFull { .. } => Reason::DiskFull,
             Self::Fenced { .. } | Self::NodeRevoked => Reason::Fenced,
-            Self::GrantBudgetExceeded { .. } => Reason::MemoryBudgetExceeded,
+            Self::GrantBudgetExceeded { .. } | Self::WithMemoryAdvice { .. } => Reason::MemoryBudgetExceeded,
             Self::GrantShareExceeded { are_open: true, .. } => Reason::TooManyOpenRounds,
             Self::GrantShareExceeded { are_open: false, .. } => Reason::TooManyRounds,
             Self::Uninitialised => Reason::Uninitialised,

@@ -85,7 +85,8 @@ impl ApiError {
             }
             Self::LookupTooLarge { limit } => vec![("limit", limit.to_string())],
             Self::Revoked { credential } => vec![(REVOKED, (*credential).to_owned())],
-            Self::GrantBudgetExceeded { id, bytes, limit, rounds } => vec![
+            Self::WithMemoryAdvice { refusal, .. } => refusal.metadata(),
+            Self::GrantBudgetExceeded { id, bytes, limit, rounds, .. } => vec![
                 ("roundId", id.to_string()),
                 ("bytes", bytes.to_string()),
                 ("limit", limit.to_string()),

@@ -205,6 +205,17 @@ fn a_users_key_is_in_the_metadata_as_base64_and_in_no_message() {
 }
 
 #[test]
+fn a_refusal_for_lack_of_memory_never_shows_two_equal_sizes() {
+    for (limit, sizes) in [(3 << 20, ["3.1 MiB", "3.0 MiB"]), (3 << 29, ["1.6 GiB", "1.5 GiB"])] {
+        let message = Rejection::MemoryBudgetExceeded { id: id(), bytes: limit + 1, limit }.to_string();
+        assert_eq!(
+            message,
+            format!("round r7 needs {} of memory on each node, but only {} is left", sizes[0], sizes[1])
+        );
+    }
+}
+
+#[test]
 fn an_invalid_request_lists_every_bad_field() {
     let violations = vec![
         FieldViolation { field: "round_id", sentence: "round id must not be empty".to_owned() },

@@ -160,6 +160,11 @@ impl State {
         Some(ready.saturating_mul(further_parts.into()).saturating_add(last))
     }
 
+    /// The number of pairs for which a new round with this spec would reserve memory.
+    pub(crate) fn pair_limit_of(&self, spec: &RoundSpec) -> u64 {
+        spec.pair_limit(self.limits_for(spec).as_deref().unwrap_or(&self.cluster.limits))
+    }
+
     /// The smallest memory budget that any voter offers; `None` until every voter has registered.
     pub fn memory_budget_bytes(&self) -> Option<u64> {
         let raft = &self.configuration().raft;
@@ -168,7 +173,7 @@ impl State {
     }
 
     /// Rejects a round that does not fit into the members' memory.
-    pub(super) fn admit(&self, id: &RoundId, bytes: u64) -> Result<(), Rejection> {
+    pub(crate) fn admit(&self, id: &RoundId, bytes: u64) -> Result<(), Rejection> {
         let budget = self.memory_budget_bytes().ok_or(Rejection::ClusterForming)?;
         let limit = budget.saturating_sub(self.reserved_bytes());
         if bytes > limit {

@@ -186,8 +186,9 @@ pub enum Rejection {
     ListInService { id: RoundId },
     /// At its maximum size, the round needs more memory than the other rounds leave of the members' budget.
     #[error(
-        "round {id} needs {bytes} bytes of memory on each member, but only {limit} are left; allow fewer pairs or \
-         shorter values, delete rounds, or raise memory.budget_bytes on every member"
+        "round {id} needs {} of memory on each node, but only {} is left",
+        MemorySize::Needed(*bytes),
+        MemorySize::Available(*limit)
     )]
     MemoryBudgetExceeded { id: RoundId, bytes: u64, limit: u64 },
     /// The round would exceed its maximum size in bytes.
@@ -337,4 +338,24 @@ pub enum Rejection {
 fn in_words(fields: &[&str]) -> String {
     let words = fields.iter().map(|&field| if field == "expected" { "set of workers" } else { field });
     words.collect::<Vec<_>>().join(", ")
+}
+
+/// Bytes of memory in a message, shown in MiB or GiB. What is needed is rounded up and what is available is rounded down, so
+/// that a refusal never shows two equal sizes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum MemorySize {
+    Needed(u64),
+    Available(u64),
+}
+
+impl fmt::Display for MemorySize {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::Needed(bytes) | Self::Available(bytes)) = *self;
+        let (unit, name) = if bytes < 1 << 30 { (1 << 20, "MiB") } else { (1 << 30, "GiB") };
+        let tenths = match self {
+            Self::Needed(_) => bytes.saturating_mul(10).div_ceil(unit),
+            Self::Available(_) => bytes.saturating_mul(10) / unit,
+        };
+        write!(formatter, "{}.{} {name}", tenths / 10, tenths % 10)
+    }
 }

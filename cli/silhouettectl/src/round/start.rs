@@ -18,19 +18,19 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
-  silhouettectl round start levels-1 --workers 8
-  silhouettectl round start levels-2 --workers alice,bob --value-type f64 \\
-    --expected-lookups 40
-  silhouettectl round start levels-3 --workers 8 --deadline 10m \\
-    --on-deadline seal
-  silhouettectl round start levels-4 --workers 8 --dry-run")]
+  silhouettectl round start levels-1 --workers 8 --max-pairs 1000
+  silhouettectl round start levels-2 --workers alice,bob --max-pairs 50000 \\
+    --value-type f64 --expected-lookups 40
+  silhouettectl round start levels-3 --workers 8 --max-pairs 1000 \\
+    --deadline 10m --on-deadline seal
+  silhouettectl round start levels-4 --workers 8 --max-pairs 1000 --dry-run")]
 pub(crate) struct Start {
     /// Id of the new round: up to 128 letters, digits, `-`, `_`, `.` and `/`
     id: String,
     /// Workers that must publish before the round seals automatically: a number, or their names
     #[arg(long, value_name = "N|NAME,NAME..")]
     workers: ExpectedWorkers,
-    /// Maximum number of pairs (public); the encoding's size then depends only on this [default: normally 1048576]
+    /// Maximum number of pairs of all workers together; nodes reserve memory for this many, and it fixes the encoding's size [default: normally 1048576]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_pairs: Option<u64>,
     /// Maximum length of a key; with short keys, nodes reserve less memory [default: normally 1024]

@@ -25,7 +25,7 @@ use crate::{
     series::{
         Baseline, Pruning, now_ms,
         pruning::{Successor, expiry},
-        replacing::{in_service, list_spec, spec_within},
+        replacing::{in_service, list_spec, missing_memory, spec_within},
     },
 };
 
@@ -355,13 +355,6 @@ impl Publisher {
         );
         Error::precondition(Reason::ListReplaced, problem)
     }
-}
-
-/// How many more bytes the nodes would need, if they have refused a round for lack of memory.
-fn missing_memory(error: &Error) -> Option<u64> {
-    let Error::Refused(refusal) = error else { return None };
-    let number = |name| refusal.metadata(name)?.parse::<u64>().ok();
-    refusal.is(Reason::MemoryBudgetExceeded).then_some(number("bytes")?.saturating_sub(number("limit")?))
 }
 
 fn error_of(error: &FillError) -> Error {

@@ -10,6 +10,7 @@ use silhouette_proto::v1;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tracing::Instrument as _;
 
+use super::memory_advice::advise;
 use crate::{
     access::Caller,
     client_api::{random, unexpected, validate::StartRequest},
@@ -53,6 +54,16 @@ impl Starts {
         caller: &Caller,
         request: &v1::StartRoundRequest,
     ) -> Result<RoundUid, ApiError> {
+        let started = self.start_confirmed(member, caller, request).await;
+        started.map_err(|refusal| advise(&member.consensus.state(), caller, request, refusal))
+    }
+
+    async fn start_confirmed(
+        &self,
+        member: &Member,
+        caller: &Caller,
+        request: &v1::StartRoundRequest,
+    ) -> Result<RoundUid, ApiError> {
         let is_new = |decision: &Decision| matches!(decision, Decision::Start(_));
         // Only the call that proposes can do without a read index. The others take it before they wait for their turn, so
         // that they share their round trips to the other members.
@@ -77,7 +88,8 @@ impl Starts {
     ) -> Result<RoundUid, ApiError> {
         let turn = self.queue(caller, request).lock_owned().await;
         if let Some(decision) = decide_unconfirmed(member, caller, request) {
-            return carry_out(member, caller, decision, turn).await;
+            let started = carry_out(member, caller, decision, turn).await;
+            return started.map_err(|refusal| advise(&member.consensus.state(), caller, request, refusal));
         }
         drop(turn);
         self.start(member, caller, request).await

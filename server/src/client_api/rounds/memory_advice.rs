@@ -52,7 +52,9 @@ fn advise_on_bound(state: &State, caller: &Caller, StartRequest { id, spec }: &S
         || "no number of such pairs would fit now".to_owned(),
         |bound| format!("a bound of {bound} would fit now"),
     );
-    let size = format!("{pairs} pairs with values of up to {} bytes", spec.values.max_bytes());
+    let counted = |count: u64, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    let longest_value = counted(spec.values.max_bytes().into(), "byte");
+    let size = format!("{} with values of up to {longest_value}", counted(pairs, "pair"));
     // Series and graph runs set the bound themselves, and their users have no such flag.
     if spec.max_pairs.is_some() {
         return format!("It reserves memory for {size}, and {fits}");

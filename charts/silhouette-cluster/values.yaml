@@ -184,7 +184,7 @@ scheduling:
   tolerations: []
   # -- Affinity of the pods.
   affinity: {}
-  # -- Topology keys over which the pods are spread, such as `[{key: topology.kubernetes.io/zone}]`, besides Kubernetes nodes.
+  # -- Topology keys over which the pods are spread, such as `[{key: topology.kubernetes.io/zone}]`, besides Kubernetes nodes. An entry may also have `whenUnsatisfiable` and, for a new cluster, `minDomains`.
   # @default -- Kubernetes nodes
   topology: []
 

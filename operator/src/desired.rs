@@ -7,7 +7,7 @@ use kube::ResourceExt as _;
 use crate::{
     api::{InvalidAnnotation, Plaintext, RoundLimits, SilhouetteCluster, TlsMode},
     ids::{ClusterId, InstanceId, MemberId, Ordinal, Uid},
-    labels::{PAUSE, REPLACE_MEMBER, START_AGAIN_WITHOUT},
+    labels::{PAUSE, REPLACE_MEMBER, START_AGAIN_WITHOUT, ZONE},
 };
 
 /// Maximum number of voters, as in the validation rule of `spec.replicas`.
@@ -26,6 +26,8 @@ pub struct Desired {
     pub volume_bytes: u64,
     /// The `StorageClass` of the volumes; `None` accepts any.
     pub storage_class: Option<String>,
+    /// Whether `scheduling.topology` names zones.
+    pub spreads_over_zones: bool,
     /// Whether no pods are to run.
     pub hibernated: bool,
     /// `silhouette.dev/pause-reconciliation`: whether nothing may be changed.
@@ -82,6 +84,7 @@ impl SilhouetteCluster {
             // The API server refuses other quantities. Volumes are never smaller than asked for, so 0 changes nothing.
             volume_bytes: self.spec.storage.size.bytes().unwrap_or_default(),
             storage_class: self.spec.storage.storage_class_name.clone(),
+            spreads_over_zones: self.spec.scheduling.topology.iter().any(|topology| topology.key == ZONE),
             hibernated: self.spec.hibernated.unwrap_or_default(),
             paused: self.paused()?,
             replace_member: self.replace_member()?,
@@ -134,6 +137,7 @@ mod tests {
             replicas: 3,
             volume_bytes: 1 << 30,
             storage_class: None,
+            spreads_over_zones: false,
             hibernated: false,
             paused: false,
             replace_member: None,
@@ -172,6 +176,7 @@ mod tests {
             replicas: 5,
             volume_bytes: 1 << 30,
             storage_class: None,
+            spreads_over_zones: false,
             hibernated: false,
             paused: false,
             replace_member: Some(MemberId(7)),

@@ -291,8 +291,9 @@ pub enum Error {
     },
     /// An object of this name exists, but does not belong to this cluster.
     #[error(
-        "{object} does not belong to this cluster: it lacks the label silhouette.dev/cluster={cluster}; delete the \
-         object, or add the label to hand it over to the operator"
+        "{object} does not belong to this cluster: it lacks the label silhouette.dev/cluster={cluster}, or something \
+         else manages it; delete the object, or hand it over to the operator: add that label, and remove its owner \
+         references and the label app.kubernetes.io/managed-by"
     )]
     Foreign {
         /// Such as `service demo`.

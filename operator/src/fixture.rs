@@ -36,6 +36,7 @@ impl Demo {
             replicas,
             volume_bytes: VOLUME_BYTES,
             storage_class: None,
+            spreads_over_zones: false,
             hibernated: false,
             paused: false,
             replace_member: None,
@@ -179,7 +180,7 @@ impl Demo {
         self.silence(id.0);
         let pod = self.pod(ordinal);
         pod.container = Container::Unknown;
-        pod.node = Some(NodeSeen { name: format!("node-{ordinal}"), is_lost: true });
+        pod.node = Some(NodeSeen { name: format!("node-{ordinal}"), zone: None, is_lost: true });
     }
 
     /// Removes the leader from the observation and from all answers.
@@ -275,7 +276,7 @@ fn pod(ordinal: u32) -> PodSeen {
         ready: false,
         terminating: false,
         stuck: false,
-        node: Some(NodeSeen { name: format!("node-{ordinal}"), is_lost: false }),
+        node: Some(NodeSeen { name: format!("node-{ordinal}"), zone: None, is_lost: false }),
     }
 }
 

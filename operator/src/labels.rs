@@ -39,6 +39,9 @@ pub const VERSION: &str = "app.kubernetes.io/version";
 /// The tool that manages the object: always [`FIELD_MANAGER`].
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 
+/// On a Kubernetes node: its zone.
+pub const ZONE: &str = "topology.kubernetes.io/zone";
+
 pub const SILHOUETTE: &str = "silhouette";
 
 /// The name of the operator's own pods, as its chart labels them with [`NAME`].

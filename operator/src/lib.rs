@@ -28,6 +28,7 @@ pub mod nodes;
 pub mod observe;
 pub mod observed;
 mod outcome;
+mod ownership;
 pub mod plan;
 pub mod report;
 pub mod resources;

@@ -28,7 +28,7 @@ use kube::ResourceExt as _;
 pub use members::SILENT_AFTER;
 use members::{is_of_pod, membership};
 use objects::{Objects, read_pods};
-pub(crate) use obstacles::obstacle_of_pod;
+pub(crate) use obstacles::{UNSCHEDULED, obstacle_of_pod};
 use obstacles::{obstacles, one_line};
 pub use replicas::MAX_REPLICAS;
 pub(crate) use replicas::ordinal_of_pod;

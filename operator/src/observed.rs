@@ -212,6 +212,7 @@ pub struct PodSeen {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeSeen {
     pub name: String,
+    pub zone: Option<String>,
     /// Whether the node has stopped reporting.
     pub is_lost: bool,
 }

@@ -161,6 +161,9 @@ pub enum Error {
     /// An object of this name exists, but does not belong to the cluster.
     #[error("{object} does not belong to cluster {cluster}")]
     Foreign { object: String, cluster: String },
+    /// The object's owner is a resource of the same name that has been deleted.
+    #[error("{object} belongs to an earlier cluster of this name, and Kubernetes is about to delete it")]
+    Leftover { object: String },
     /// The operator cannot authenticate to nodes.
     #[error(
         "the API server knows the operator as {user}, and clusters with TLS need a service account: run this command in the \
@@ -187,7 +190,7 @@ impl Error {
     pub fn needs_manual_action(&self) -> bool {
         match self {
             Self::Api { source: kube::Error::Api(status), .. } => matches!(status.code, 400..=407 | 422),
-            Self::Api { .. } | Self::Changed { .. } => false,
+            Self::Api { .. } | Self::Changed { .. } | Self::Leftover { .. } => false,
             _ => true,
         }
     }

@@ -221,6 +221,7 @@ scheduling:
   topology:
     - key: topology.kubernetes.io/zone
       whenUnsatisfiable: DoNotSchedule
+      minDomains: 3
 security:
   user: Platform
 podTemplate:

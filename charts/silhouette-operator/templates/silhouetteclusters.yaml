@@ -1208,6 +1208,15 @@ spec:
                           maxLength: 317
                           minLength: 1
                           type: string
+                        minDomains:
+                          description: |-
+                            With `DoNotSchedule`: while fewer domains than this have a machine, no two pods share a domain, and the remaining
+                            pods stay pending. Without it, the scheduler counts only the domains that have a machine at the moment. Do not add
+                            it to a running cluster, since a pod whose volume is in the wrong domain could not start again.
+                          format: int32
+                          maximum: 100.0
+                          minimum: 1.0
+                          type: integer
                         whenUnsatisfiable:
                           default: ScheduleAnyway
                           description: 'What happens to a pod that cannot be spread evenly: `ScheduleAnyway` or `DoNotSchedule`.'
@@ -1218,6 +1227,9 @@ spec:
                       required:
                       - key
                       type: object
+                      x-kubernetes-validations:
+                      - message: 'minDomains needs whenUnsatisfiable: DoNotSchedule'
+                        rule: '!has(self.minDomains) || self.whenUnsatisfiable == ''DoNotSchedule'''
                     maxItems: 4
                     type: array
                     x-kubernetes-list-map-keys:

@@ -134,6 +134,7 @@ fn by_node() -> Vec<TopologySpread> {
     vec![TopologySpread {
         key: "kubernetes.io/hostname".to_owned(),
         when_unsatisfiable: WhenUnsatisfiable::ScheduleAnyway,
+        min_domains: None,
     }]
 }
 
@@ -197,8 +198,12 @@ pub enum TaintEffect {
 }
 
 /// A topology domain over which the pods are spread evenly.
-#[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
+#[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
+#[x_kube(validation = (
+    "!has(self.minDomains) || self.whenUnsatisfiable == 'DoNotSchedule'",
+    "minDomains needs whenUnsatisfiable: DoNotSchedule"
+))]
 pub struct TopologySpread {
     /// Label of Kubernetes nodes whose values are the topology domains, such as `topology.kubernetes.io/zone`.
     #[schemars(length(min = 1, max = 317))]
@@ -206,12 +211,19 @@ pub struct TopologySpread {
     /// What happens to a pod that cannot be spread evenly: `ScheduleAnyway` or `DoNotSchedule`.
     #[serde(default)]
     pub when_unsatisfiable: WhenUnsatisfiable,
+    /// With `DoNotSchedule`: while fewer domains than this have a machine, no two pods share a domain, and the remaining
+    /// pods stay pending. Without it, the scheduler counts only the domains that have a machine at the moment. Do not add
+    /// it to a running cluster, since a pod whose volume is in the wrong domain could not start again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 100))]
+    pub min_domains: Option<i32>,
 }
 
 /// What happens to a pod that cannot be spread evenly.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum WhenUnsatisfiable {
-    /// The pod is scheduled anyway. If voters share a Kubernetes node, the condition `Degraded` is true.
+    /// The pod is scheduled anyway. If voters share a Kubernetes node, or most of them share a zone, the condition
+    /// `Degraded` is true.
     #[default]
     ScheduleAnyway,
     /// The pod stays pending.

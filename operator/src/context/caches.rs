@@ -143,7 +143,7 @@ impl NamespaceCaches {
 /// Removes everything from a Kubernetes node except for the fields that the operator reads, because the rest is large.
 fn strip_machine(machine: &mut Node) {
     machine.metadata.annotations = None;
-    machine.metadata.labels = None;
+    machine.labels_mut().retain(|name, _| name == labels::ZONE);
     machine.spec = None;
     if let Some(status) = &mut machine.status {
         let conditions = status.conditions.take();

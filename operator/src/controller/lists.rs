@@ -13,7 +13,7 @@ use jobs::ListJobs;
 use k8s_openapi::{
     api::{
         batch::v1::{CronJob, Job},
-        core::v1::Pod,
+        core::v1::{Pod, ServiceAccount},
     },
     apimachinery::pkg::apis::meta::v1::Time,
     jiff::Timestamp,
@@ -26,7 +26,7 @@ use tokio::time::Instant;
 
 use super::{
     full_name,
-    objects::{Kind, Objects, Problem, REFRESH_INTERVAL},
+    objects::{Kind, Objects, Problem, REFRESH_INTERVAL, is_own},
 };
 use crate::{
     api::{ListEntry, ListStatus, SilhouetteCluster},
@@ -185,12 +185,13 @@ impl Pass<'_> {
     /// Updates `statuses`, which has one for each entry. An error with one list does not hold up the others.
     async fn reconcile(&self, statuses: &mut [ListStatus]) -> Result<(), Error> {
         let mut cron_jobs = self.list::<CronJob>().await?;
+        // A user's copy of a `CronJob` has the same labels, but another name.
         cron_jobs.retain(|found| {
-            found.owner_references().iter().any(|owner| Some(&owner.uid) == self.cluster.meta().uid.as_ref())
+            is_own(found, self.cluster) && found.labels().get(labels::LIST_NAME) == found.meta().name.as_ref()
         });
         for cron_job in cron_jobs.iter().filter(|_| !self.is_paused) {
             if !statuses.iter().any(|status| status.cron_job == cron_job.name_any()) {
-                self.objects(cron_job.name_any()).delete(Some(cron_job)).await?;
+                self.remove(cron_job).await?;
             }
         }
         if statuses.is_empty() {
@@ -228,6 +229,31 @@ impl Pass<'_> {
             }
         }
         outcome
+    }
+
+    /// Deletes the objects of a list that the spec no longer has. A restored `CronJob` does not own the others yet.
+    async fn remove(&self, cron_job: &CronJob) -> Result<(), Error> {
+        let objects = self.objects(cron_job.name_any());
+        if cron_job.owner_references().is_empty() {
+            objects.adopt::<ServiceAccount>(cron_job).await?;
+            let (jobs, pods) = tokio::try_join!(self.list::<Job>(), self.list::<Pod>())?;
+            self.clear_restored(&Attempts::of(&objects.name, &jobs, &pods), cron_job).await?;
+        }
+        objects.delete(Some(cron_job)).await
+    }
+
+    /// Deals with the Jobs and pods that a backup has restored. They lose their status in a backup, so even those that had
+    /// finished run again, and could replace the list with that of an older entry.
+    async fn clear_restored(&self, attempts: &Attempts<'_>, cron_job: &CronJob) -> Result<(), Error> {
+        for (job, is_finished) in attempts.restored_jobs() {
+            let objects = self.objects(job.name_any());
+            // The status has yet to record what a finished Job has done.
+            if is_finished { objects.adopt::<Job>(cron_job).await? } else { objects.delete(Some(job)).await? }
+        }
+        for pod in attempts.restored_pods() {
+            self.objects(pod.name_any()).delete(Some(pod)).await?;
+        }
+        Ok(())
     }
 
     /// The revision to record for a list that has been published. If it is current, it follows its entry into suspension.

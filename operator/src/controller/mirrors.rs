@@ -6,10 +6,15 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::{apps::v1::Deployment, core::v1::Service, networking::v1::NetworkPolicy};
+use k8s_openapi::api::{
+    apps::v1::Deployment,
+    core::v1::{Pod, Secret, Service, ServiceAccount},
+    networking::v1::NetworkPolicy,
+    policy::v1::PodDisruptionBudget,
+};
 use kube::{
-    Resource as _, ResourceExt as _,
-    api::{Patch, PatchParams},
+    Api, Resource as _, ResourceExt as _,
+    api::{ListParams, Patch, PatchParams},
 };
 use parking_lot::Mutex;
 use serde_json::json;
@@ -20,10 +25,12 @@ use super::{
     objects::{Objects, Problem, REFRESH_INTERVAL},
 };
 use crate::{
-    api::{MirrorsSection, SilhouetteCluster},
-    context::Context,
+    api::{MirrorsSection, SilhouetteCluster, TlsMode},
+    context::{Caches, Context},
     desired::Desired,
     ids::ResourceVersion,
+    labels,
+    observe::{UNSCHEDULED, obstacle_of_pod},
     observed::TlsSeen,
     resources::{self, MirrorObjects},
     tls::{Error, mirror_secret, shared_with_mirrors},
@@ -112,7 +119,8 @@ async fn reconcile(objects: &Objects<'_>, desired: &Desired, tls: &TlsSeen) -> R
         apply_secret(objects, mirrors, desired, present).await?;
     }
     if desired.paused {
-        return Ok(present.as_ref().map(observe).unwrap_or_default());
+        let Some(present) = &present else { return Ok(MirrorsSeen::default()) };
+        return Ok(observe(objects, present).await);
     }
     let wanted = MirrorObjects::of(objects.cluster, mirrors, objects.context.platform.pod_ip)?;
     let deployment = scale(objects, objects.send(&wanted.deployment).await?, mirrors.replicas).await?;
@@ -126,7 +134,7 @@ async fn reconcile(objects: &Objects<'_>, desired: &Desired, tls: &TlsSeen) -> R
         Some(policy) => objects.apply(policy, &deployment).await?,
         None => objects.delete_if_own::<NetworkPolicy>().await?,
     }
-    Ok(observe(&deployment))
+    Ok(observe(objects, &deployment).await)
 }
 
 /// Deletes the Deployment, and the Service unless the spec still has mirrors.
@@ -144,6 +152,15 @@ async fn stop(
         // The roles of version 0.4 do not allow the deletion. The mirrors must stop all the same.
         Err(error) if error.needs_manual_action() => tracing::warn!("the mirrors' Service stays as it is: {error}"),
         service => service?,
+    }
+    // A restored Deployment does not own the other objects yet.
+    if let Some(restored) = present.filter(|present| present.owner_references().is_empty()) {
+        if objects.cluster.spec.tls.mode != TlsMode::Disabled {
+            objects.adopt::<Secret>(restored).await?;
+        }
+        objects.adopt::<ServiceAccount>(restored).await?;
+        objects.adopt::<PodDisruptionBudget>(restored).await?;
+        objects.adopt::<NetworkPolicy>(restored).await?;
     }
     objects.delete(present).await
 }
@@ -177,7 +194,7 @@ async fn apply_service(objects: &Objects<'_>, mirrors: &MirrorsSection) -> Resul
 
 /// Mirrors match the spec once all have its template and one is ready. Waiting for all would make the cluster unready
 /// whenever an autoscaler adds one.
-fn observe(deployment: &Deployment) -> MirrorsSeen {
+async fn observe(objects: &Objects<'_>, deployment: &Deployment) -> MirrorsSeen {
     let status = deployment.status.clone().unwrap_or_default();
     let wanted = deployment.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1);
     let ready = status.ready_replicas.unwrap_or_default();
@@ -190,13 +207,34 @@ fn observe(deployment: &Deployment) -> MirrorsSeen {
     let is_stuck = is_current
         && status.conditions.iter().flatten().any(|found| found.reason.as_deref() == Some("ProgressDeadlineExceeded"));
     let name = deployment.name_any();
+    let obstacle = if problem.is_some() { obstacle(objects).await } else { None };
     let problem = problem.map(|problem| {
         if is_stuck {
-            let advice = format!("see kubectl describe deployment/{name}, and its pods");
+            let advice = obstacle.unwrap_or_else(|| format!("see kubectl describe deployment/{name}, and its pods"));
             stalled("MirrorsStuck", format!("{problem}, and the rollout has passed its deadline; {advice}"))
         } else {
-            pending(format!("{problem}; see kubectl logs deployment/{name}"))
+            let advice = obstacle.unwrap_or_else(|| format!("see kubectl logs deployment/{name}"));
+            pending(format!("{problem}; {advice}"))
         }
     });
     MirrorsSeen { count: Some((ready, wanted)), problem, ..MirrorsSeen::default() }
+}
+
+/// What keeps a mirror's pod from running, if that is known.
+async fn obstacle(objects: &Objects<'_>) -> Option<String> {
+    let (client, namespace) = (&objects.context.client, objects.cluster.namespace()?);
+    let of_mirrors = ListParams::default().labels(&format!("{}={}", labels::MIRROR_OF, objects.cluster.name_any()));
+    let pods = Api::<Pod>::namespaced(client.clone(), &namespace).list(&of_mirrors).await.ok()?;
+    let cache = objects.context.caches(&namespace).await.ok().flatten().map(Caches::warnings);
+    for pod in &pods.items {
+        if let Some(why) = obstacle_of_pod(client, cache, pod).await {
+            let hint = "; mirrors ignore spec.scheduling, so place them with mirrors.podTemplate";
+            return Some(format!(
+                "pod {} {why}{}",
+                pod.name_any(),
+                if why.starts_with(UNSCHEDULED) { hint } else { "" }
+            ));
+        }
+    }
+    None
 }

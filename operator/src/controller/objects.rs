@@ -11,7 +11,7 @@ use kube::{
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-use crate::{api::SilhouetteCluster, context::Context, labels::FIELD_MANAGER, tls::Error};
+use crate::{api::SilhouetteCluster, context::Context, labels, ownership, tls::Error};
 
 /// How often the objects are applied again although the spec is the same.
 pub(super) const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
@@ -36,6 +36,19 @@ impl<K> Kind for K where
 {
 }
 
+/// Whether an object belongs to the cluster, or to its Deployment or `CronJob` of the same name, or has lost that owner.
+///
+/// The label tells clusters apart whose objects have the same name, such as the list `mirror` of the cluster `a` and the
+/// mirrors of the cluster `a-list`.
+pub(super) fn is_own(object: &impl Kind, cluster: &SilhouetteCluster) -> bool {
+    let has_label = labels::belongs_to(object.meta(), &cluster.name_any());
+    let is_owned = object.owner_references().iter().any(|owner| {
+        let is_workload = owner.kind == Deployment::kind(&()) || owner.kind == CronJob::kind(&());
+        Some(&owner.uid) == cluster.meta().uid.as_ref() || (has_label && is_workload && owner.name == object.name_any())
+    });
+    is_owned || ownership::is_orphan(object.meta(), &cluster.name_any())
+}
+
 /// A cluster's objects of one name.
 pub(super) struct Objects<'a> {
     pub(super) context: &'a Context,
@@ -46,15 +59,11 @@ pub(super) struct Objects<'a> {
 impl Objects<'_> {
     /// Reads an object. One of the same name that the operator has not made for this cluster is an error.
     pub(super) async fn read<K: Kind>(&self) -> Result<Option<K>, Error> {
-        let is_own = |found: &K| {
-            found.owner_references().iter().any(|owner| {
-                let is_workload = owner.kind == Deployment::kind(&()) || owner.kind == CronJob::kind(&());
-                Some(&owner.uid) == self.cluster.meta().uid.as_ref() || (is_workload && owner.name == self.name)
-            })
-        };
-        match self.api::<K>().get_opt(&self.name).await.map_err(Error::of(self.describe::<K>()))? {
-            Some(found) if !is_own(&found) => {
-                Err(Error::Foreign { object: self.describe::<K>(), cluster: self.cluster.name_any() })
+        let (object, cluster) = (self.describe::<K>(), self.cluster.name_any());
+        match self.api::<K>().get_opt(&self.name).await.map_err(Error::of(&object))? {
+            Some(found) if !is_own(&found, self.cluster) => {
+                let is_leftover = found.owner_references().iter().any(|owner| ownership::is_cluster(owner, &cluster));
+                Err(if is_leftover { Error::Leftover { object } } else { Error::Foreign { object, cluster } })
             }
             found => Ok(found),
         }
@@ -68,9 +77,19 @@ impl Objects<'_> {
         self.send::<K>(&json!(object)).await.map(drop)
     }
 
+    /// Gives the object to `owner` if it is the cluster's and has lost its own, and changes nothing else.
+    pub(super) async fn adopt<K: Kind>(&self, owner: &impl Kind) -> Result<(), Error> {
+        let present = self.api::<K>().get_opt(&self.name).await.map_err(Error::of(self.describe::<K>()))?;
+        let orphan = present.filter(|present| ownership::is_orphan(present.meta(), &self.cluster.name_any()));
+        let Some(orphan) = orphan else { return Ok(()) };
+        let metadata =
+            json!({ "resourceVersion": orphan.resource_version(), "ownerReferences": [owner.owner_ref(&())] });
+        self.patch::<K>(&PatchParams::default(), &Patch::Merge(&json!({ "metadata": metadata }))).await.map(drop)
+    }
+
     /// Applies an object, regardless of who owns the present one.
     pub(super) async fn send<K: Kind>(&self, object: &Value) -> Result<K, Error> {
-        self.patch(&PatchParams::apply(FIELD_MANAGER).force(), &Patch::Apply(object)).await
+        ownership::apply(&self.api(), &self.name, object).await.map_err(Error::of(self.describe::<K>()))
     }
 
     pub(super) async fn patch<K: Kind>(&self, parameters: &PatchParams, patch: &Patch<&Value>) -> Result<K, Error> {
@@ -91,7 +110,7 @@ impl Objects<'_> {
     /// The same, but an object of someone else is left alone.
     pub(super) async fn delete_if_own<K: Kind>(&self) -> Result<(), Error> {
         match self.read::<K>().await {
-            Err(Error::Foreign { .. }) => Ok(()),
+            Err(Error::Foreign { .. } | Error::Leftover { .. }) => Ok(()),
             present => self.delete(present?.as_ref()).await,
         }
     }

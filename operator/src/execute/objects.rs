@@ -27,7 +27,7 @@ use crate::{
     labels,
     observe::{MAX_REPLICAS, compare, ordinal_of_pod},
     observed::Child,
-    resources,
+    ownership, resources,
     resources::{Children, FIELD_MANAGER, MetadataPatch, PodDefaults, unused_config_maps},
 };
 
@@ -205,9 +205,7 @@ impl<'a> Objects<'a> {
         K: Clone + DeserializeOwned + Debug + Resource<DynamicType = (), Scope = NamespaceResourceScope>,
     {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
-        let parameters = PatchParams::apply(FIELD_MANAGER).force();
-        let sent = self.api::<K>().patch(name, &parameters, &Patch::Apply(object)).await;
-        sent.map_err(Error::of(describe::<K>(name)))?;
+        ownership::apply(&self.api::<K>(), name, object).await.map_err(Error::of(describe::<K>(name)))?;
         Ok(())
     }
 

@@ -18,6 +18,9 @@ use crate::{
 /// Maximum length of a text from Kubernetes or a node in the status, in bytes.
 const MAX_LENGTH: usize = 512;
 
+/// How the obstacle of a pod begins for which the scheduler finds no machine.
+pub(crate) const UNSCHEDULED: &str = "cannot be scheduled";
+
 /// Reasons of a container that waits for its image.
 const IMAGE_REASONS: [&str; 5] =
     ["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"];
@@ -106,7 +109,7 @@ fn cause(pod: &Pod, claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
     {
         // The rest of the message is about preemption, and changes often.
         let why = unscheduled.message.as_deref().and_then(|message| message.split(". ").next());
-        let unscheduled = why.map(|why| format!("cannot be scheduled: {}", one_line(why)));
+        let unscheduled = why.map(|why| format!("{UNSCHEDULED}: {}", one_line(why)));
         return match claim.filter(|claim| replicas::is_pending(claim)) {
             Some(claim) => Some(unbound(claim, unscheduled)),
             None => unscheduled.map(Cause::Known),

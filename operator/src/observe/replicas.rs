@@ -65,7 +65,11 @@ pub(super) fn pod_seen(pod: &Pod, machine: Option<(&str, Option<&Node>)>, now: T
         terminating: pod.metadata.deletion_timestamp.is_some(),
         stuck: ready_since(machine.and_then(|(_, machine)| machine))
             .is_some_and(|machine_ready| is_stuck(pod, machine_ready, now)),
-        node: machine.map(|(name, _)| NodeSeen { name: name.to_owned(), is_lost: lost }),
+        node: machine.map(|(name, machine)| NodeSeen {
+            name: name.to_owned(),
+            zone: machine.and_then(|machine| machine.labels().get(labels::ZONE).cloned()),
+            is_lost: lost,
+        }),
     }
 }
 

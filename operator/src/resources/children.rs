@@ -21,7 +21,7 @@ use super::{
     stateful_set::{ClaimMetadata, budget, service_account, stateful_set},
     template::Templates,
 };
-use crate::{api::SilhouetteCluster, labels, observed::Child};
+use crate::{api::SilhouetteCluster, observed::Child, ownership};
 
 /// All objects of a resource, without the sizes, which steps decide.
 ///
@@ -166,10 +166,10 @@ impl Children {
         }
     }
 
-    /// Whether the operator may write to an existing object with the name of a child: it must have the cluster's label,
-    /// or the resource as its owner. Other objects only have the same name by chance.
+    /// Whether the operator may write to an existing object with the name of a child: the resource must be its owner, or
+    /// it must have the cluster's label and belong to nothing else. Other objects only have the same name by chance.
     pub fn may_write(&self, present: &ObjectMeta) -> bool {
-        labels::belongs_to(present, &self.cluster) || self.may_delete(present)
+        ownership::is_unclaimed(present, &self.cluster) || self.may_delete(present)
     }
 
     /// Whether the operator may delete an existing object with the name of a child: the resource must be its owner. The

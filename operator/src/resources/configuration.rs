@@ -13,7 +13,10 @@ use k8s_openapi::api::{
 use serde_json::{Map, Value, json};
 
 use super::{CONFIGURATION_FILE, ResourcesError, Subject};
-use crate::api::{ByteQuantity, RoundLimits};
+use crate::{
+    api::{ByteQuantity, RoundLimits},
+    labels, ownership,
+};
 
 /// Maximum number of waiting queries per connection: the nodes' default, limited by the total.
 const WAITING_QUERIES_PER_CONNECTION: u32 = 256;
@@ -76,8 +79,8 @@ pub(super) fn config_map(subject: Subject<'_>, content: &str) -> ConfigMap {
 /// them again. An old ConfigMap stays until no pod needs it, because a container that restarts reads it again.
 ///
 /// The result is empty while the StatefulSet is missing, uses another ConfigMap than `wanted`, or has not been
-/// processed by its controller, because new pods may then still use an older one. ConfigMaps whose controller is not
-/// `owner` (a uid), and those with other content than the nodes' configuration, are never included.
+/// processed by its controller, because new pods may then still use an older one. Only configurations are included
+/// whose controller is `owner` (a uid), or that a backup has restored without one.
 ///
 /// If a user reverts the template right after the observation, new pods may need a deleted ConfigMap. They wait for it,
 /// and the next pass creates it again from the resource.
@@ -97,9 +100,20 @@ pub fn unused_config_maps<'a>(
         let is_terminating = map.metadata.deletion_timestamp.is_some();
         // The resource also owns the ConfigMap with the authorities that clients trust.
         let is_ours = is_ours && map.data.as_ref().is_none_or(|data| data.contains_key(CONFIGURATION_FILE));
-        is_ours && !is_terminating && name.is_some_and(|name| name != wanted && !used.contains(name))
+        (is_ours || is_restored(map))
+            && !is_terminating
+            && name.is_some_and(|name| name != wanted && !used.contains(name))
     };
     present.into_iter().filter(is_unused).collect()
+}
+
+/// Whether a ConfigMap is a configuration that has lost its owner. A user's copy of one has another name.
+fn is_restored(map: &ConfigMap) -> bool {
+    let cluster = map.metadata.labels.as_ref().and_then(|all| all.get(labels::CLUSTER));
+    let content = map.data.as_ref().and_then(|data| data.get(CONFIGURATION_FILE));
+    cluster.zip(content).is_some_and(|(cluster, content)| {
+        ownership::is_orphan(&map.metadata, cluster) && map.metadata.name == Some(super::config_map(cluster, content))
+    })
 }
 
 /// Whether all new pods will use this ConfigMap.
@@ -179,6 +193,16 @@ mod tests {
         let mut trust = config_map("demo-trust", "me");
         trust.data = Some([("ca.crt".to_owned(), String::new())].into());
         assert!(unused(&[trust], Some(&set("new", 1, &json!(1))), &[]).is_empty());
+    }
+
+    #[test]
+    fn a_restored_configuration_is_unused_but_a_users_copy_of_it_is_not() {
+        let name = crate::resources::config_map("demo", "old");
+        let maps = [&*name, "copy"].map(|name| {
+            let metadata = json!({ "name": name, "labels": labels::permanent("demo") });
+            from_value(json!({ "metadata": metadata, "data": { CONFIGURATION_FILE: "old" } })).expect("a ConfigMap")
+        });
+        assert_eq!(unused(&maps, Some(&set("new", 1, &json!(1))), &[]), [name]);
     }
 
     #[test]

@@ -302,6 +302,7 @@ fn constraint(subject: Subject<'_>, topology: &TopologySpread) -> TopologySpread
         topology_key: topology.key.clone(),
         when_unsatisfiable: when_unsatisfiable.to_owned(),
         max_skew: 1,
+        min_domains: topology.min_domains,
         label_selector: Some(subject.selector()),
         ..TopologySpreadConstraint::default()
     }

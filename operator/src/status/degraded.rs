@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Explanation, Truth, no_member_answers};
 use crate::{
     ids::Ordinal,
-    observed::{ClusterSeen, MemberSeen, NodeHealth},
+    observed::{ClusterSeen, MemberSeen, NodeHealth, NodeSeen},
     plan::Situation,
 };
 
@@ -27,8 +27,7 @@ pub(super) fn degraded(situation: &Situation<'_>) -> (Truth, Explanation) {
         let message = format!("the encoding of round {round} is damaged on {pod}, which repairs it; check its disk");
         return (Truth::True, ("EncodingDamaged", message));
     }
-    if let Some((node, pods)) = co_located(situation, cluster) {
-        let message = format!("{} are on node {node}, and would fail together", pods.join(" and "));
+    if let Some(message) = co_located(situation, cluster) {
         return (Truth::True, ("CoLocated", message));
     }
     (Truth::False, ("InReserve", format!("{voters} of {voters} voters ready, each on its own node")))
@@ -68,14 +67,31 @@ fn damaged_round<'a>(situation: &Situation<'a>) -> Option<(String, &'a str)> {
     })
 }
 
-/// The first Kubernetes node with more than one voter, and the voters' pods.
-fn co_located<'a>(situation: &Situation<'a>, cluster: &ClusterSeen) -> Option<(&'a str, Vec<String>)> {
-    let mut by_node: BTreeMap<&str, BTreeSet<Ordinal>> = BTreeMap::new();
+/// Which voters would fail together: those that share a Kubernetes node, or a majority in one zone if the spec names zones.
+fn co_located(situation: &Situation<'_>, cluster: &ClusterSeen) -> Option<String> {
+    if let Some((node, pods)) = sharing(situation, cluster, 2, |node| Some(&node.name)) {
+        return Some(format!("{pods} are on node {node}, and would fail together"));
+    }
+    let majority = (cluster.voters().count() / 2 + 1).max(2);
+    let (zone, pods) = sharing(situation, cluster, majority, |node| node.zone.as_ref())?;
+    let message = || format!("{pods} are in zone {zone}, and the cluster would stop if that zone failed");
+    situation.desired.spreads_over_zones.then(message)
+}
+
+/// The first place that has at least `count` voters, and the names of their pods.
+fn sharing<'a>(
+    situation: &Situation<'a>,
+    cluster: &ClusterSeen,
+    count: usize,
+    place_of: fn(&NodeSeen) -> Option<&String>,
+) -> Option<(&'a String, String)> {
+    let mut by_place: BTreeMap<&String, BTreeSet<Ordinal>> = BTreeMap::new();
     for voter in cluster.voters() {
-        if let Some(node) = situation.observed.pod(voter.ordinal).and_then(|pod| pod.node.as_ref()) {
-            by_node.entry(&node.name).or_default().insert(voter.ordinal);
+        if let Some(place) = situation.observed.pod(voter.ordinal).and_then(|pod| place_of(pod.node.as_ref()?)) {
+            by_place.entry(place).or_default().insert(voter.ordinal);
         }
     }
-    let (node, ordinals) = by_node.into_iter().find(|(_, ordinals)| ordinals.len() > 1)?;
-    Some((node, ordinals.into_iter().map(|ordinal| situation.desired.pod(ordinal)).collect()))
+    let (place, ordinals) = by_place.into_iter().find(|(_, ordinals)| ordinals.len() >= count)?;
+    let pods: Vec<_> = ordinals.into_iter().map(|ordinal| situation.desired.pod(ordinal)).collect();
+    Some((place, pods.join(" and ")))
 }

@@ -218,6 +218,27 @@ fn voters_on_one_node_are_degraded() {
 }
 
 #[test]
+fn a_majority_in_one_zone_is_degraded_if_the_spec_names_zones() {
+    let degraded = |zones: &[&str], spreads_over_zones| {
+        let mut demo = Demo::settled(zones.len().try_into().expect("a few"));
+        demo.desired.spreads_over_zones = spreads_over_zones;
+        for (ordinal, zone) in (0..).zip(zones) {
+            demo.pod(ordinal).node.as_mut().expect("it is scheduled").zone = Some((*zone).to_owned());
+        }
+        shown(&demo, ConditionKind::Degraded)
+    };
+    assert_eq!(
+        degraded(&["a", "b", "a"], true),
+        "Degraded=True CoLocated: demo-0 and demo-2 are in zone a, and the cluster would stop if that zone failed"
+    );
+    assert!(degraded(&["a", "b", "b", "c", "b"], true).contains("are in zone b"));
+    assert!(degraded(&["a", "b", "a"], false).starts_with("Degraded=False"));
+    for zones in [&["a"][..], &["a", "b", "c"], &["a", "b", "c", "a", "b"]] {
+        assert!(degraded(zones, true).starts_with("Degraded=False"), "{zones:?}");
+    }
+}
+
+#[test]
 fn a_change_of_members_that_is_not_finished_is_waited_for() {
     let mut demo = Demo::settled(3);
     demo.cluster().joint = true;

@@ -20,7 +20,7 @@ use crate::{
     api::{OnClusterDelete, SilhouetteCluster, TlsMode},
     ids::UNUSED_VERSION,
     labels::{self, FIELD_MANAGER},
-    resources,
+    ownership, resources,
 };
 
 /// The annotation with a digest of what the operator last applied, by which it notices that the spec asks for less.
@@ -181,7 +181,6 @@ pub(super) async fn apply<K: Kind>(subject: &Subject<'_>, mut object: K, present
     }
     let metadata = object.meta_mut();
     (metadata.uid, metadata.resource_version) = (present.and_then(ResourceExt::uid), version);
-    let applied = api.patch(&name, &PatchParams::apply(FIELD_MANAGER).force(), &Patch::Apply(&object)).await;
-    applied.map_err(Error::of(describe::<K>(&name)))?;
+    ownership::apply(&api, &name, &object).await.map_err(Error::of(describe::<K>(&name)))?;
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::{net::IpAddr, time::Duration};
 
 use kube::{
     Api, ResourceExt as _,
-    api::{ApiResource, DynamicObject, Patch, PatchParams},
+    api::{ApiResource, DynamicObject},
     core::GroupVersionKind,
 };
 use serde_json::{Value, json};
@@ -16,8 +16,7 @@ use super::{
 };
 use crate::{
     api::{KeyAlgorithm, NameKind, PrivateKeyTemplate, SilhouetteCluster},
-    labels::FIELD_MANAGER,
-    resources,
+    ownership, resources,
 };
 
 fn requests(subject: &Subject<'_>) -> Api<DynamicObject> {
@@ -132,13 +131,19 @@ fn includes(present: &Value, desired: &Value) -> bool {
 }
 
 pub(super) async fn apply(subject: &Subject<'_>) -> Result<(), Error> {
-    let parameters = PatchParams::apply(FIELD_MANAGER).force();
-    match requests(subject).patch(subject.name, &parameters, &Patch::Apply(&request(subject)?)).await {
+    let (requests, object) = (requests(subject), format!("certificate {}", subject.name));
+    if let Some(present) = requests.get_opt(subject.name).await.map_err(Error::of(&object))?
+        && !present.owner_references().iter().any(|owner| ownership::is_cluster(owner, subject.name))
+        && !ownership::is_unclaimed(&present.metadata, subject.name)
+    {
+        return Err(Error::Foreign { object, cluster: subject.name.to_owned() });
+    }
+    match ownership::apply(&requests, subject.name, &request(subject)?).await {
         Ok(_) => Ok(()),
         Err(kube::Error::Api(status)) if status.is_not_found() => {
             Err(Error::Invalid("tls.mode is CertManager, but cert-manager is not installed".to_owned()))
         }
-        Err(error) => Err(Error::of(format!("certificate {}", subject.name))(error)),
+        Err(error) => Err(Error::of(object)(error)),
     }
 }
 

@@ -25,6 +25,7 @@ pub(crate) fn desired(world: &World) -> Desired {
         replicas: resource.replicas,
         volume_bytes: resource.size << 30,
         storage_class: Some(resource.class.to_string()),
+        spreads_over_zones: false,
         hibernated: resource.hibernated,
         paused: resource.paused,
         replace_member: resource.replace_member.map(MemberId),
@@ -118,7 +119,11 @@ fn pod_seen(world: &World, pod: &Pod) -> PodSeen {
             && is_scheduled
             && machine.reports
             && world.now >= pod.not_ready_since.max(pod.running_since.unwrap_or(pod.created_at)) + 60,
-        node: is_scheduled.then(|| NodeSeen { name: MACHINE_NAMES[pod.machine].to_owned(), is_lost: !machine.reports }),
+        node: is_scheduled.then(|| NodeSeen {
+            name: MACHINE_NAMES[pod.machine].to_owned(),
+            zone: None,
+            is_lost: !machine.reports,
+        }),
     }
 }
 

@@ -342,6 +342,7 @@ spec:
         preferredDuringSchedulingIgnoredDuringExecution: []
     topology:
       - key: topology.kubernetes.io/zone
+        minDomains: 3
         whenUnsatisfiable: DoNotSchedule
   security:
     user: Platform

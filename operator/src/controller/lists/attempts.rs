@@ -29,6 +29,12 @@ const SIDECAR_TIME_LIMIT: SignedDuration = SignedDuration::from_secs(20);
 /// A pod that still exists this long after its grace period is on a machine that does not answer.
 const DELETION_TIME_LIMIT: SignedDuration = SignedDuration::from_mins(1);
 
+/// The annotation that Kubernetes gives the Jobs that it starts on a schedule.
+const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
+
+/// The label that Kubernetes gives the pods of Jobs.
+const JOB_NAME: &str = "batch.kubernetes.io/job-name";
+
 /// The Jobs and pods of one list. Those that are being deleted were stopped, and have not failed.
 #[derive(Debug)]
 pub(super) struct Attempts<'a> {
@@ -48,10 +54,25 @@ impl<'a> Attempts<'a> {
     }
 
     pub(super) fn unfinished(&self) -> impl Iterator<Item = &'a Job> {
-        self.jobs
-            .iter()
-            .copied()
-            .filter(|job| condition(job, "Complete").or_else(|| condition(job, "Failed")).is_none())
+        self.jobs.iter().copied().filter(|job| !is_finished(job))
+    }
+
+    /// The Jobs that the operator or the schedule started and that have lost their owner, and whether each has finished.
+    pub(super) fn restored_jobs(&self) -> Vec<(&'a Job, bool)> {
+        // A user's copy of such a Job has another name.
+        let is_ours = |job: &Job| {
+            [labels::STARTED, SCHEDULED].iter().any(|name| job.annotations().contains_key(*name))
+                && job.name_any().rsplit_once('-').map(|(list, _)| list)
+                    == job.labels().get(labels::LIST_NAME).map(String::as_str)
+        };
+        let restored = self.jobs.iter().filter(|job| job.owner_references().is_empty() && is_ours(job));
+        restored.map(|job| (*job, is_finished(job))).collect()
+    }
+
+    /// The pods that have lost their Job.
+    pub(super) fn restored_pods(&self) -> Vec<&'a Pod> {
+        let is_restored = |pod: &&Pod| pod.owner_references().is_empty() && pod.labels().contains_key(JOB_NAME);
+        self.pods.iter().copied().filter(is_restored).collect()
     }
 
     fn newest_pod(&self, job: &Job) -> Option<&'a Pod> {
@@ -145,6 +166,10 @@ impl<'a> Attempts<'a> {
         let time = completed.or_else(|| success(pod.filter(|pod| is_held_by_sidecar(pod))?)?.finished_at.as_ref())?;
         Some((time, pod.and_then(|pod| success(pod)?.message.as_deref())))
     }
+}
+
+fn is_finished(job: &Job) -> bool {
+    condition(job, "Complete").or_else(|| condition(job, "Failed")).is_some()
 }
 
 fn is_of_job(pod: &Pod, job: &Job) -> bool {

@@ -45,12 +45,17 @@ impl ListJobs<'_> {
         let is_paused = self.pass.is_paused;
         let is_stopped = self.entry.suspend == Some(true)
             || (!is_paused && matches!(self.pass.nodes, Nodes::Hibernated | Nodes::TooOld(_)));
-        let last = self.cron_job.and_then(Start::of);
-        if is_stopped && last.is_some() {
+        // What a restored `CronJob` remembers was true when the backup was taken, so its list starts afresh.
+        let is_restored = !is_paused && self.cron_job.is_some_and(|present| present.owner_references().is_empty());
+        let last = self.cron_job.and_then(Start::of).filter(|_| !is_restored);
+        if is_restored || (is_stopped && last.is_some()) {
             self.stop().await?;
         }
         if is_paused {
             return Ok(());
+        }
+        if let Some(cron_job) = self.cron_job {
+            self.pass.clear_restored(self.attempts, cron_job).await?;
         }
         for (job, pod, has_succeeded) in self.attempts.held_by_sidecars(recorded, self.now) {
             // Without its pod, a Job tries again or fails, as its policy says.

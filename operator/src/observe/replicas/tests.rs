@@ -75,7 +75,7 @@ fn a_pod_is_named_by_uid_version_and_revision() {
     let seen = seen(&pod(&json!({})));
     assert_eq!((seen.uid, seen.version), (Uid::from("p1"), ResourceVersion::from("901")));
     assert_eq!(seen.revision, Revision::from("demo-7d4b9c5f6"));
-    assert_eq!(seen.node, Some(NodeSeen { name: "machine-1".to_owned(), is_lost: false }));
+    assert_eq!(seen.node, Some(NodeSeen { name: "machine-1".to_owned(), zone: None, is_lost: false }));
     assert!(!seen.terminating);
 }
 

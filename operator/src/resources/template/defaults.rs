@@ -119,7 +119,11 @@ fn add_hostname(subject: Subject<'_>, template: &mut Value) -> serde_json::Resul
     if subject.spec.scheduling.topology.iter().any(|topology| topology.key == HOSTNAME) {
         return Ok(());
     }
-    let over_nodes = TopologySpread { key: HOSTNAME.to_owned(), when_unsatisfiable: WhenUnsatisfiable::ScheduleAnyway };
+    let over_nodes = TopologySpread {
+        key: HOSTNAME.to_owned(),
+        when_unsatisfiable: WhenUnsatisfiable::ScheduleAnyway,
+        min_domains: None,
+    };
     let over_nodes = serde_json::to_value(constraint(subject, &over_nodes))?;
     match &mut template["spec"]["topologySpreadConstraints"] {
         Value::Array(present) => present.push(over_nodes),

@@ -171,6 +171,12 @@ fn an_object_without_the_label_or_the_owner_is_foreign() {
     ));
     // The resource was recreated, and its objects were kept.
     assert!(may_write(json!({ "labels": { "silhouette.dev/cluster": "demo" } })));
+    // Something else manages an object that merely has the label.
+    let of_helm = json!({ "silhouette.dev/cluster": "demo", "app.kubernetes.io/managed-by": "Helm" });
+    assert!(!may_write(json!({ "labels": of_helm })));
+    assert!(!may_write(
+        json!({ "labels": { "silhouette.dev/cluster": "demo" }, "ownerReferences": owned_by("other") })
+    ));
     // A user removed the label.
     assert!(may_write(json!({ "ownerReferences": owned_by("5b1f1a34-6a0e-4d1c-9a55-0a4a3f1d7f10") })));
 }
@@ -225,6 +231,18 @@ fn an_invalid_pod_template_affects_only_the_statefulset() {
         "`podTemplate.spec.terminationGracePeriodSeconds` is invalid: a node needs at least 30 s to transfer \
          leadership and finish its calls"
     );
+}
+
+#[test]
+fn pods_have_a_minimum_of_domains_only_if_the_spec_has_one() {
+    let minimums = |text, min_domains| {
+        let mut cluster = cluster(text);
+        cluster.spec.scheduling.topology[0].min_domains = min_domains;
+        let constraints = set(&children(&cluster), 3)["spec"]["template"]["spec"]["topologySpreadConstraints"].take();
+        constraints.as_array().expect("some").iter().map(|one| one.get("minDomains").cloned()).collect::<Vec<_>>()
+    };
+    assert_eq!(minimums(FULL, None), [None, None]);
+    assert_eq!(minimums(FULL, Some(3)), [Some(json!(3)), None]);
 }
 
 #[test]

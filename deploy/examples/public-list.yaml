@@ -7,6 +7,7 @@
 #   kubectl wait --for=condition=ListsFresh slc/demo --timeout=10m
 #   silhouettectl series check blocklist phishing.example --endpoints https://lists.example/ --public-key PUBLIC_KEY
 #
+# Keep a copy of signing.key, and of the Secret demo-ca: see "Back up and restore" in docs/operating/kubernetes-changes.md.
 # `kubectl describe slc demo` shows the list, and why a download has failed. docs/guides/kubernetes-list.md explains each step.
 apiVersion: silhouette.dev/v1alpha1
 kind: SilhouetteCluster
@@ -50,9 +51,13 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: demo-mirror
-  # Each visitor may send 100 requests at once, and then 10 per second, of up to 2 MiB. If your controller does not read the
-  # annotations of ingress-nginx, set the same in its own way: see docs/operating/reverse-proxy.md.
+  # Each visitor may send 100 requests at once, and then 10 per second, of up to 2 MiB. Every controller has its own annotations
+  # for that, and ignores those of the others.
   annotations:
+    # For Traefik, create the two middlewares in docs/operating/reverse-proxy.md, and add this line with your namespace:
+    # traefik.ingress.kubernetes.io/router.middlewares: NAMESPACE-any-origin@kubernetescrd,NAMESPACE-visitors@kubernetescrd
+    #
+    # For ingress-nginx, which was retired in March 2026, and for controllers that read its annotations:
     nginx.ingress.kubernetes.io/limit-rps: "10"
     nginx.ingress.kubernetes.io/limit-burst-multiplier: "10"
     nginx.ingress.kubernetes.io/proxy-body-size: 2m

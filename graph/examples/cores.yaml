@@ -1,12 +1,7 @@
 # Estimates core numbers with four workers, one for each partition that split.yaml has made.
 #
-# The cluster `demo` in the namespace `graphs` admits them by this rule in its `access`:
-#   {serviceAccount: {name: graph-worker}, role: Worker, worker: "w{completion}", rounds: ["friends-*"]}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: graph-worker
----
+# three-nodes.yaml and production.yaml of deploy/examples admit them, if the cluster and this Job are in the namespace `graphs`.
+# Every pod can read all partitions. If the parties must not see each other's edges, each uses the files in party/ instead.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -20,14 +15,29 @@ spec:
   backoffLimitPerIndex: 5
   podReplacementPolicy: Failed
   template:
+    metadata:
+      labels:
+        # The cluster's network policy admits pods with this label.
+        app: worker
+        claim: friends-parts
     spec:
       restartPolicy: Never
-      serviceAccountName: graph-worker
+      serviceAccountName: worker
       automountServiceAccountToken: false
+      # Only one machine at a time can mount the claim.
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  claim: friends-parts
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
         fsGroup: 65532
+        # Otherwise each mount would make confidential files readable by the group.
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -37,7 +47,7 @@ spec:
           args:
             - cores
             - /parts/friends/$(JOB_COMPLETION_INDEX).txt
-            - --run=friends-1
+            - --run=graphs/friends-1
             - --worker=w$(JOB_COMPLETION_INDEX)
             - --workers=4
             - --epsilon=0.5

@@ -1,5 +1,6 @@
-# Splits a graph for four workers. Its edges and its public vertices come from
-#   kubectl create configmap friends --from-file friends.txt --from-file people.txt
+# Splits a graph for four workers. The ConfigMap `friends` has its edges in friends.txt, and its public vertices in people.txt.
+# "Analyse a graph" in docs/operating/kubernetes.md has the commands.
+#
 # Partitions and ledgers outlive the Jobs: losing a ledger means forgetting what was published.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -26,6 +27,8 @@ spec:
         runAsNonRoot: true
         runAsUser: 65532
         fsGroup: 65532
+        # Otherwise each mount would make confidential files readable by the group.
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
       containers:

@@ -126,9 +126,13 @@ async fn every_cluster_is_accepted() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_example_job_of_workers_is_accepted() -> Result<()> {
+async fn the_example_workers_are_accepted() -> Result<()> {
     let namespace = restricted().await?;
-    ensure_accepted(&namespace, &fs::read_to_string(root().join("deploy/examples/workers/job.yaml"))?)?;
+    let graph =
+        ["split", "cores", "results", "party/part", "party/cores"].map(|name| format!("graph/examples/{name}.yaml"));
+    for example in graph.iter().map(String::as_str).chain(["deploy/examples/workers/job.yaml"]) {
+        ensure_accepted(&namespace, &fs::read_to_string(root().join(example))?).context(example.to_owned())?;
+    }
     namespace.passed();
     Ok(())
 }

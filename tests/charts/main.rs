@@ -7,6 +7,7 @@
 mod accepted;
 mod chart;
 mod definition;
+mod examples;
 mod fields;
 mod flags;
 mod golden;

@@ -11,6 +11,7 @@ mod platform;
 mod pod_watcher;
 mod programs;
 mod sandbox;
+mod terminal;
 
 pub use job::Job;
 pub use operator::{
@@ -20,3 +21,4 @@ pub use platform::{Gateway, ListSource, Prometheus, Traefik, install_definitions
 pub use pod_watcher::{PodWatcher, Roll};
 pub use programs::{docker, helm, kind, kubectl, kubectl_with};
 pub use sandbox::{NAME, Sandbox, cluster_id, condition, until_met};
+pub use terminal::{Terminal, ensure_printed};

@@ -1,10 +1,7 @@
-# Eight workers that publish their pairs, from the files 0.tsv to 7.tsv. With production.yaml in the namespace graphs:
+# Eight workers that publish the files 0.tsv to 7.tsv of the ConfigMap `parts` in the round graphs/levels-1.
 #
-#   kubectl config set-context --current --namespace graphs
-#   kubectl create serviceaccount worker
-#   kubectl create configmap parts --from-file FOLDER
-#   kubectl exec demo-0 -- silhouettectl round start graphs/levels-1 --workers 8
-#   kubectl apply -f job.yaml
+# three-nodes.yaml and production.yaml admit them, if the cluster and this Job are in the namespace `graphs`. "Run a round with
+# a Job" in docs/operating/kubernetes.md has the commands.
 #
 # Without TLS, leave out the volume credentials and the variables that use it.
 apiVersion: batch/v1

@@ -54,6 +54,18 @@ impl Page {
         Ok(Self { path, name, text })
     }
 
+    /// The page with this path from the checkout's folder.
+    pub fn named(name: &str) -> Result<Self> {
+        Self::read(root().join(name))
+    }
+
+    /// The blocks between a heading and the next heading of any level.
+    pub fn blocks_under(&self, heading: &str) -> Result<Vec<Block>> {
+        let found = self.text.split_once(&format!("## {heading}\n"));
+        let (_, rest) = found.with_context(|| format!("{} has no heading {heading:?}", self.name))?;
+        blocks(rest.split("\n##").next().unwrap_or(rest)).with_context(|| format!("in {}", self.name))
+    }
+
     pub fn blocks(&self) -> Result<Vec<Block>> {
         blocks(&self.text).with_context(|| format!("in {}", self.name))
     }

@@ -69,11 +69,12 @@ impl Sandbox {
         Self::of(client, name, operator::share().await?)
     }
 
-    /// Creates one in a Kubernetes without the operator and its definition. Other tests wait until it is dropped.
-    pub async fn without_any_operator() -> Result<Self> {
+    /// Removes the operator, its definition and the namespace of this name, which the test then creates itself. Other tests
+    /// wait until the sandbox is dropped.
+    pub async fn without_any_operator(name: &str) -> Result<Self> {
         let access = operator::remove().await?;
-        let (client, name) = create_namespace().await?;
-        Self::of(client, name, access)
+        super::kubectl(&["delete", "namespace", name, "--ignore-not-found", "--timeout=5m"]).await?;
+        Self::of(connect().await?, name.to_owned(), access)
     }
 
     fn of(client: Kubernetes, name: String, access: operator::Access) -> Result<Self> {
@@ -312,9 +313,13 @@ impl Drop for Sandbox {
     }
 }
 
+async fn connect() -> Result<Kubernetes> {
+    Kubernetes::try_default().await.context("there is no cluster; make test-kind makes one")
+}
+
 /// Creates a namespace that is ready for pods, and returns a client and the namespace's name.
 async fn create_namespace() -> Result<(Kubernetes, String)> {
-    let client = Kubernetes::try_default().await.context("there is no cluster; make test-kind makes one")?;
+    let client = connect().await?;
     let namespace: Namespace = from_value(json!({ "metadata": {
         "generateName": "test-",
         "labels": { "pod-security.kubernetes.io/enforce": "restricted" },

@@ -17,6 +17,7 @@ mod reaching;
 mod refreshing;
 mod resizing;
 mod resting;
+mod restoring;
 mod rolling;
 mod securing;
 mod sidecar;

@@ -36,7 +36,7 @@ fn hosts(version: usize) -> String {
 
 /// Applies the example with this key, and with these fields in place of its URL. Its schedule would start a job in the middle of
 /// a test that runs on the hour.
-async fn apply_example(sandbox: &Sandbox, key: &SigningKey, fields: &[&str]) -> Result<()> {
+pub(crate) async fn apply_example(sandbox: &Sandbox, key: &SigningKey, fields: &[&str]) -> Result<()> {
     let example = fs::read_to_string(root().join("deploy/examples/public-list.yaml"))?;
     let example = Regex::new("publicKey: .*")?.replace(&example, format!("publicKey: {}", key.public_key()));
     let (before, after) = example.split_once("url: https://feeds.example/hosts.txt").context("it has another URL")?;

@@ -252,6 +252,29 @@ async fn the_reason_why_a_pod_cannot_be_created_is_observed() -> Result<()> {
 }
 
 #[tokio::test]
+async fn the_zone_of_a_pods_machine_is_observed() -> Result<()> {
+    let fixture = Fixture::applied().await?;
+    fixture.until_at_rest().await?;
+    let machine = fixture.namespace.name();
+    let metadata = json!({ "name": machine, "labels": { "topology.kubernetes.io/zone": "north" } });
+    fixture.namespace.apply(&json!({ "apiVersion": "v1", "kind": "Node", "metadata": metadata }).to_string()).await?;
+    let binding = json!({ "apiVersion": "v1", "kind": "Binding", "metadata": { "name": "demo-0" }, "target": { "name": machine } });
+    let _: Value =
+        fixture.namespace.api::<Pod>().create_subresource("binding", "demo-0", &<_>::default(), &binding).await?;
+    for mode in [ReadMode::Cached, ReadMode::Fresh] {
+        within(TIME_LIMIT, "the pod has a zone", async || {
+            let observed = fixture.observe(mode).await?;
+            let node = observed.replicas[&Ordinal(0)].pod.as_ref().and_then(|pod| pod.node.as_ref());
+            ensure!(node.and_then(|node| node.zone.as_deref()) == Some("north"), "{node:?}");
+            Ok(())
+        })
+        .await?;
+    }
+    fixture.namespace.passed();
+    Ok(())
+}
+
+#[tokio::test]
 async fn edited_fields_and_missing_objects_count_as_drift() -> Result<()> {
     let fixture = Fixture::applied().await?;
     fixture.edit::<Service>("demo", &json!({ "spec": { "selector": { "silhouette.dev/cluster": "other" } } })).await?;

@@ -7,6 +7,7 @@ mod company;
 mod keys;
 mod lists;
 mod mirrors;
+mod restoring;
 mod upgrade;
 
 use std::{collections::BTreeMap, fs, net::SocketAddr, path::PathBuf, time::Duration};
@@ -110,6 +111,12 @@ impl Fixture {
 
     /// Runs the node of the first pod, and waits until the operator has founded the cluster on it.
     async fn run(&mut self, version: Version) -> Result<()> {
+        self.start_node(version).await?;
+        self.until_reported("Ready", "AsAskedFor", "").await
+    }
+
+    /// Runs the node of the first pod, and reports that pod as Ready.
+    async fn start_node(&mut self, version: Version) -> Result<()> {
         let pods = self.namespace.api::<Pod>();
         until_some(&pods, "demo-0", "it exists", |_| true).await?;
         self.deliver().await?;
@@ -132,7 +139,7 @@ impl Fixture {
         });
         let status = json!({ "status": { "phase": "Running", "podIP": host, "conditions": ready, "containerStatuses": [server] } });
         pods.patch_status("demo-0", &PatchParams::default(), &Patch::Merge(&status)).await?;
-        self.until_reported("Ready", "AsAskedFor", "").await
+        Ok(())
     }
 
     fn node(&mut self) -> Result<&mut Node> {

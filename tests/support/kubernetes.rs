@@ -5,6 +5,7 @@
 //! `make kubernetes-programs` provides the programs.
 
 mod arguments;
+mod backup;
 mod certificates;
 mod control_plane;
 mod identity;
@@ -16,6 +17,7 @@ pub mod permissions;
 mod reaper;
 mod service;
 
+pub use backup::{Backup, recreate_namespace};
 pub use control_plane::Kubernetes;
 pub use identity::Identity;
 pub use issuer::{Answer, Issuer};

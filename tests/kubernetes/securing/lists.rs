@@ -35,7 +35,7 @@ const SECRET: &str = "confidential";
 pub(super) const SELDOM: &str = "0 0 29 2 *";
 
 impl Fixture {
-    async fn for_lists() -> Result<Self> {
+    pub(super) async fn for_lists() -> Result<Self> {
         Self::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await
     }
 

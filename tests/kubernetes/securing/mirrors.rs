@@ -117,3 +117,27 @@ async fn mirrors_come_and_go_without_a_restart_and_an_autoscaler_keeps_their_num
     fixture.passed();
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_gives_the_schedulers_reason_for_a_mirror_that_cannot_be_scheduled() -> Result<()> {
+    let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
+    let _operator = fixture.operator(&[]).await?;
+    fixture.run(Version::Current).await?;
+    fixture.edit(&json!({ "spec": { "mirrors": { "series": ["blocklist"] } } })).await?;
+    fixture.until_reported("Ready", "MirrorsNotReady", "see kubectl logs").await?;
+
+    // The test stands in for the Deployment's controller and for the scheduler.
+    let mut pod = json!(fixture.namespace.api::<Deployment>().get(NAME).await?)["spec"]["template"].take();
+    (pod["apiVersion"], pod["kind"], pod["metadata"]["name"]) = (json!("v1"), json!("Pod"), json!("demo-mirror-a"));
+    fixture.namespace.apply(&pod.to_string()).await?;
+    let why = "0/3 nodes are available: 3 node(s) had untolerated taint(s)";
+    let unscheduled = json!({
+        "type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": format!("{why}. preemption: no"),
+    });
+    let status = Patch::Merge(json!({ "status": { "conditions": [unscheduled] } }));
+    fixture.namespace.api::<Pod>().patch_status("demo-mirror-a", &PatchParams::default(), &status).await?;
+    let message = format!("pod demo-mirror-a cannot be scheduled: {why}; mirrors ignore spec.scheduling");
+    fixture.until_reported("Ready", "MirrorsNotReady", &message).await?;
+    fixture.passed();
+    Ok(())
+}

@@ -66,6 +66,10 @@ fn specs() -> Vec<(&'static str, Value)> {
             json!({ "scheduling": { "topology": [{ "key": "topology.kubernetes.io/zone", "whenUnsatisfiable": "DoNotSchedule" }] } }),
         ),
         (
+            "spread over at least three zones",
+            json!({ "scheduling": { "topology": [{ "key": "zone", "whenUnsatisfiable": "DoNotSchedule", "minDomains": 3 }] } }),
+        ),
+        (
             "affinity and a template of any fields",
             json!({
                 "scheduling": { "affinity": { "nodeAffinity": { "a": [1, { "b": true }] } } },
@@ -90,11 +94,12 @@ async fn valid_specs_are_accepted() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_cluster_in_the_readme_is_accepted_and_equals_the_minimal_example() -> Result<()> {
+async fn the_cluster_in_the_readme_is_accepted_and_equals_the_example_without_its_access_rules() -> Result<()> {
     let blocks = Page::read(root().join("README.md"))?.blocks()?;
     let block = blocks.iter().find(|block| block.lines.iter().any(|line| line == "kind: SilhouetteCluster"));
     let shown: Value = serde_yaml::from_str(&block.context("the README shows no cluster")?.lines.join("\n"))?;
-    let example: Value = serde_yaml::from_str(include_str!("../../../deploy/examples/minimal.yaml"))?;
+    let mut example: Value = serde_yaml::from_str(include_str!("../../../deploy/examples/three-nodes.yaml"))?;
+    example["spec"].as_object_mut().context("the example has no spec")?.remove("access");
     ensure!(shown == example, "the README shows {shown:#}, but its commands apply {example:#}");
 
     let namespace = Namespace::new().await?;

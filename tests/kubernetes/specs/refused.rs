@@ -384,6 +384,18 @@ fn of_monitoring_network_and_scheduling() -> Vec<Refused> {
             "spec.scheduling.topology",
             "Duplicate value",
         ),
+        Refused::new(
+            "a minimum of zones that the scheduler would ignore",
+            json!({ "scheduling": { "topology": [{ "key": "zone", "minDomains": 3 }] } }),
+            "spec.scheduling.topology[0]",
+            "minDomains needs whenUnsatisfiable: DoNotSchedule",
+        ),
+        Refused::new(
+            "a minimum of no zones",
+            json!({ "scheduling": { "topology": [{ "key": "zone", "whenUnsatisfiable": "DoNotSchedule", "minDomains": 0 }] } }),
+            "spec.scheduling.topology[0].minDomains",
+            "greater than or equal to 1",
+        ),
     ]
 }
 

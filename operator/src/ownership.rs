@@ -19,7 +19,7 @@ use crate::{
     labels::{self, FIELD_MANAGER},
 };
 
-pub(crate) fn owners(object: &ObjectMeta) -> &[OwnerReference] {
+fn owners(object: &ObjectMeta) -> &[OwnerReference] {
     object.owner_references.as_deref().unwrap_or_default()
 }
 
@@ -59,6 +59,11 @@ where
     // Without the version, which the object's controller is about to change by writing the status.
     let patch = json!({ "metadata": { "uid": applied.uid(), "managedFields": managers } });
     api.patch(name, &PatchParams::default(), &Patch::Merge(patch)).await
+}
+
+/// Whether an object without an owner is a restored copy that the operator has yet to apply.
+pub(crate) fn is_untouched_copy(object: &ObjectMeta) -> bool {
+    owners(object).is_empty() && object.managed_fields.iter().flatten().any(has_copied)
 }
 
 /// Whether another field manager has written the label that names the operator, which only a copy of the whole object does.

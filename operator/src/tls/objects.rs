@@ -148,8 +148,10 @@ fn next_metadata(subject: &Subject<'_>, present: &ObjectMeta) -> Result<Option<O
     let annotation = |metadata: &ObjectMeta, name: &str| metadata.annotations.as_ref()?.get(name).cloned();
     let kept = [labels::ROTATE_CA, labels::TRUST_CHANGED].map(|name| Some((name, annotation(present, name)?)));
     let desired = metadata(subject, present.name.clone().unwrap_or_default(), kept.into_iter().flatten())?;
-    let is_current =
-        annotation(present, APPLIED) == annotation(&desired, APPLIED) && next_owners(present, &desired).is_none();
+    // A restored Secret that outlives the resource needs no owner, but its fields have to become the operator's.
+    let is_current = annotation(present, APPLIED) == annotation(&desired, APPLIED)
+        && next_owners(present, &desired).is_none()
+        && !ownership::is_untouched_copy(present);
     Ok((!is_current).then_some(desired))
 }
 

@@ -139,7 +139,7 @@ pub enum ApiError {
         /// The leader's client address, if known.
         leader: Option<String>,
     },
-    #[error("the cluster has no known leader; retry soon")]
+    #[error("the cluster has no known leader; retry soon, and check that a majority of its nodes is running")]
     NoLeader,
     /// It is unknown whether the call took effect.
     #[error("leadership was lost while the call was pending, so its outcome is unknown; repeat the same call")]

@@ -50,7 +50,7 @@ fn advise_on_bound(state: &State, caller: &Caller, StartRequest { id, spec }: &S
     let largest = powers_of_two.filter(|bound| *bound < pairs).find(|bound| is_admitted(&bounded(*bound)));
     let fits = largest.map_or_else(
         || "no number of such pairs would fit now".to_owned(),
-        |bound| format!("a bound of {bound} would fit now"),
+        |bound| format!("a bound of {bound} would fit now, though a smaller one leaves more room"),
     );
     let counted = |count: u64, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
     let longest_value = counted(spec.values.max_bytes().into(), "byte");

@@ -106,11 +106,11 @@ async fn follow_manual(sandbox: &Sandbox, part: &str) -> Result<()> {
 #[ignore = "minutes: make soak-kubernetes"]
 async fn a_list_that_is_backed_up_and_restored_as_the_manual_says_serves_its_old_readers() -> Result<()> {
     let service = Service::start().await?;
-    follow_manual(&service.sandbox, "> secrets.yaml").await?;
+    follow_manual(&service.sandbox, "> secrets.json").await?;
     service.lose_namespace().await?;
     // The manifest that the example was applied from.
     let manifest = service.sandbox.write("demo.yaml", "")?;
     std::fs::copy(manifest.with_file_name("example.yaml"), &manifest)?;
-    follow_manual(&service.sandbox, "-f secrets.yaml").await?;
+    follow_manual(&service.sandbox, "-f secrets.json").await?;
     service.works_again().await
 }

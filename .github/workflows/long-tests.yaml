@@ -21,7 +21,7 @@ jobs:
           - soak-kubernetes
           - bench-release
           # These run as users type them: with optimised programs, and the default base image.
-          - kind-demo
+          - kind-demo OPTIMISED=1
           - dist test-dist
     runs-on: ubuntu-24.04
     timeout-minutes: 360

@@ -118,7 +118,10 @@ fn every_metric_that_a_page_names_is_in_the_catalogue() {
     for page in &pages {
         for word in words(&page.text) {
             let is_metric = families.iter().any(|family| word.starts_with(family)) && !is_module(word);
-            assert!(!is_metric || known.contains(word), "{} names {word}, which no program exports", page.name);
+            // Queries name the series of a histogram.
+            let histogram = ["_bucket", "_sum", "_count"].iter().find_map(|series| word.strip_suffix(series));
+            let is_known = known.contains(word) || histogram.is_some_and(|name| known.contains(name));
+            assert!(!is_metric || is_known, "{} names {word}, which no program exports", page.name);
         }
     }
 }

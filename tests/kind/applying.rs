@@ -41,7 +41,7 @@ async fn kubectl_alone_starts_three_nodes_on_one_machine_that_answer_lookups() -
     let verdicts = ["listed www.phishing.example matches phishing.example", "unlisted news.example", "exit code 8"];
     ensure_printed(&printed, &["alice 3"])?;
     ensure_printed(&printed, &verdicts)?;
-    terminal.sandbox().until_reported("Degraded", "CoLocated", "demo-0, demo-1").await?;
+    terminal.sandbox().until_reported("Degraded", "CoLocated", "demo-0 and demo-1 and demo-2").await?;
     terminal.passed().await
 }
 

@@ -284,7 +284,8 @@ OLD_BUILD = $(CACHE)/optimised/$(OLD_COMMIT)-$(word 2,$(shell rustc --version))
 BUILDS = "$(or $(OLD),$(OLD_BUILD))" "$(or $(NEW),$(BIN))"
 COMPARE_CHECKS = python3 bench/release/checks.py $(BUILDS) --report "$(REPORT)"
 # Cargo runs a benchmark in its package's folder, so the paths must be absolute.
-COMPARE_ROUNDS = $(CLUSTERS) last-release "$$(realpath "$(or $(OLD),$(OLD_BUILD))")" "$$(realpath "$(or $(NEW),$(BIN))")"
+COMPARE_ROUNDS = new=$$(realpath "$(or $(NEW),$(BIN))") && old=$$(realpath "$(or $(OLD),$(OLD_BUILD))") && \
+	SILHOUETTE_BINARIES="$$new" $(CLUSTERS) last-release "$$old" "$$new"
 
 bench-release: bench-builds ## Fail above 1.25 times the last release's processor time (RELEASE=0.4; built programs: OLD=FOLDER NEW=FOLDER)
 	status=0; python3 bench/release/compare.py $(BUILDS) || status=$$?; $(COMPARE_ROUNDS) || status=$$?; \

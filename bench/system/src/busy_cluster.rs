@@ -14,7 +14,7 @@ use silhouette_report::{
 
 use crate::{
     etcd::{Etcd, Watch, packed, unpacked},
-    rounds::{VALUE_BYTES, cluster, median, parts},
+    rounds::{VALUE_BYTES, configuration, median, parts},
     usage::cpu_seconds,
 };
 
@@ -56,7 +56,9 @@ impl Turn {
 }
 
 pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
-    let (mut cluster, etcd) = (cluster(3).await?, Etcd::start(etcd).await?);
+    // Nothing is deleted on either side, and the default limit has room for only four turns.
+    let configuration = configuration().number("rounds.max_rounds", (2 * TURNS * AT_ONCE * IN_SERIES) as u64);
+    let (mut cluster, etcd) = (Cluster::of(3, configuration).await?, Etcd::start(etcd).await?);
     let (mut with_lookups, mut without, mut theirs) = (Vec::new(), Vec::new(), Vec::new());
     for turn in 0..TURNS {
         with_lookups.push(our_turn(&mut cluster, &format!("read-{turn}"), Afterwards::LookUp).await?);

@@ -5,7 +5,7 @@
 
 SOAK_REPEATED := histories durability simulators properties
 SOAK_ONCE := salts power interleavings year statistics sanitize kernels
-SOAK_OPTIONAL := sizes proxies small-machine released-0.1 released-0.2 released-0.3 released-0.4 released-0.5 released-0.6
+SOAK_OPTIONAL := sizes proxies small-machine released-0.1 released-0.2 released-0.3 released-0.4 released-0.5 released-0.6 released-0.7
 
 $(addprefix soak-build-,histories durability salts power interleavings year sizes): programs test-runner system-test-tools
 	$(TEST) --no-run --test system
@@ -83,6 +83,7 @@ soak-build-released-0.3: $(V0_3_PROGRAMS)
 soak-build-released-0.4: $(V0_4_PROGRAMS) python-package
 soak-build-released-0.5: $(V0_5_PROGRAMS) python-package released-programs web lint-browser
 soak-build-released-0.6: $(V0_6_PROGRAMS) python-package released-programs web lint-browser proxy-tools
+soak-build-released-0.7: $(V0_7_PROGRAMS) python-package
 soak-build-released-0.%: programs kubernetes-programs tools
 	$(TEST) --no-run --test released --test kubernetes
 

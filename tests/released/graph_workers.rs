@@ -31,7 +31,7 @@ pub(crate) async fn a_released_and_a_current_worker_agree_and_share_a_run(versio
 }
 
 /// All core numbers here are 2, but a run keeps the method of its oldest worker. At epsilon 1, that of 0.6 finds mostly 1
-/// on a long ring, and that of 0.7 finds mostly 3 if the ring has cross streets.
+/// on a long ring, and that of 0.7 finds mostly 3 if the ring has cross streets. Later releases get both right.
 pub(crate) async fn half_finished_core_numbers_continue_and_all_workers_publish_the_same(
     version: Version,
 ) -> Result<()> {
@@ -67,7 +67,8 @@ pub(crate) async fn half_finished_core_numbers_continue_and_all_workers_publish_
         let cores = parties.read("0.csv")?;
         ensure!(cores == parties.read("1.csv")?, "{run}: the workers have different results");
         let right = cores.lines().filter(|line| line.ends_with(",2")).count();
-        ensure!((right > VERTICES * 3 / 4) == (run == "current"), "{run}: {right} core numbers are right");
+        let has_latest_method = run == "current" || version == Version::Released;
+        ensure!((right > VERTICES * 3 / 4) == has_latest_method, "{run}: {right} core numbers are right");
         run_all(vec![work([new, new], 1)?], |outcome| outcome.code == 0).await?;
         ensure!(cores == parties.read("1.csv")?, "{run}: the finished run has another result after an update");
     }

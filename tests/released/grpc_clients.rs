@@ -22,8 +22,16 @@ use silhouette_tests::documentation::session::tools;
 use tempfile::TempDir;
 
 /// Oldest first. Only their `.proto` files are needed, so all of them are tested every time.
-const RELEASES: [Version; 7] =
-    [Version::V0_1, Version::V0_2, Version::V0_3, Version::V0_4, Version::V0_5, Version::V0_6, Version::Released];
+const RELEASES: [Version; 8] = [
+    Version::V0_1,
+    Version::V0_2,
+    Version::V0_3,
+    Version::V0_4,
+    Version::V0_5,
+    Version::V0_6,
+    Version::V0_7,
+    Version::Released,
+];
 
 /// The interface of a release.
 struct Interface(TempDir);
@@ -238,7 +246,7 @@ async fn is_answered(release: Version, node: Version) -> Result<()> {
         Version::V0_4 => client.uses_series_and_plain_rounds().await?,
         // Nodes of 0.6 take some deletions of ordinary rounds for rollbacks.
         Version::V0_6 => client.uses_hashed_lists().await?,
-        Version::V0_5 | Version::Released | Version::Current => {
+        Version::V0_5 | Version::V0_7 | Version::Released | Version::Current => {
             client.deletes_ordinary_rounds_conditionally().await?;
             client.uses_hashed_lists().await?;
         }

@@ -1,6 +1,6 @@
 //! Tests that run the programs of released versions beside the current ones.
 //!
-//! `make test-released` builds 0.7 from the history and tests with it. The tests with 0.1 to 0.6 are marked as ignored.
+//! `make test-released` builds 0.8 from the history and tests with it. The tests with 0.1 to 0.7 are marked as ignored.
 //! `make soak PARTS=released-0.4` runs those with `0_4` in their name, and so on. The stored data of every release is opened by
 //! the system tests, which need no history.
 
@@ -65,8 +65,12 @@ macro_rules! latest_tests_with {
     };
 }
 
-mod with_0_7 {
+mod with_0_8 {
     latest_tests_with!(Released, #[cfg(test)]);
+}
+
+mod with_0_7 {
+    latest_tests_with!(V0_7, #[ignore = "make soak PARTS=released-0.7"]);
 }
 
 mod with_0_6 {

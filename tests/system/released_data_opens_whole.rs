@@ -12,10 +12,12 @@
 //! | `format-5.tar.xz` | 0.5 (d82d2b70) | cluster version 6, killed: hashed lists of each kind, signatures, parts, the rounds of killed publishers, a member that is behind, a half-finished graph run |
 //! | `format-6.tar.xz` | 0.6 (3aa3037d) | cluster version 7, killed: URLs, ranges, holes, several sources, shared seeds, a spare list, a rollback that one member has yet to apply, a revocation |
 //! | `format-7.tar.xz` | 0.7 (d94da2fa) | cluster version 7, killed: manifests with the sizes of allowlists, and a finished and a half-finished graph run that denoise |
+//! | `format-8.tar.xz` | 0.8 (5f3fdd8e) | cluster version 7, killed: a finished graph run with a ceiling, and a member that has stopped because it is ahead of its leader |
 
 mod format_5;
 mod format_6;
 mod format_7;
+mod format_8;
 
 use std::{
     collections::BTreeMap,

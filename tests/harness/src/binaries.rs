@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail, ensure};
 
 /// The commits of the released versions. tests/tests.mk reads these lines.
-const RELEASED: &str = "d94da2fa";
+const RELEASED: &str = "5f3fdd8e";
+const V0_7: &str = "d94da2fa";
 const V0_6: &str = "3aa3037d";
 const V0_5: &str = "d82d2b70";
 const V0_4: &str = "c71060cc";
@@ -24,8 +25,10 @@ const BINARIES_FOLDER: &str = "SILHOUETTE_BINARIES";
 pub enum Version {
     /// This checkout.
     Current,
-    /// The latest release, 0.7.
+    /// The latest release, 0.8.
     Released,
+    /// Release 0.7, which knows cluster versions up to 7.
+    V0_7,
     /// Release 0.6, which knows cluster versions up to 7.
     V0_6,
     /// Release 0.5, which knows cluster versions up to 6.
@@ -52,6 +55,7 @@ impl Version {
         match self {
             Self::Current => None,
             Self::Released => Some(RELEASED),
+            Self::V0_7 => Some(V0_7),
             Self::V0_6 => Some(V0_6),
             Self::V0_5 => Some(V0_5),
             Self::V0_4 => Some(V0_4),

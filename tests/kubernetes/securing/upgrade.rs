@@ -29,6 +29,12 @@ async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_cert
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "make soak PARTS=released-0.7"]
+async fn a_cluster_of_version_0_7_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
+    is_taken_over(Version::V0_7).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "make soak PARTS=released-0.6"]
 async fn a_cluster_of_version_0_6_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
     is_taken_over(Version::V0_6).await
@@ -74,6 +80,12 @@ async fn is_taken_over(released: Version) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lists_and_mirrors_of_the_latest_release_are_taken_over_without_a_new_flag() -> Result<()> {
     lists_and_mirrors_are_taken_over(Version::Released).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "make soak PARTS=released-0.7"]
+async fn the_lists_and_mirrors_of_version_0_7_are_taken_over_without_a_new_flag() -> Result<()> {
+    lists_and_mirrors_are_taken_over(Version::V0_7).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -61,7 +61,7 @@ fn drawn(opened: &Opened, number: usize) -> Result<Pairs> {
 }
 
 /// Checks how many charges each worker's ledger has.
-fn has_charges(opened: &Opened, counts: [usize; 2]) -> Result<()> {
+pub(super) fn has_charges(opened: &Opened, counts: [usize; 2]) -> Result<()> {
     for (name, count) in NAMED_WORKERS.into_iter().zip(counts) {
         let (budget, charges) = Ledger::read(opened.files.join(format!("parts/{name}.ledger")))?;
         assert_eq!((budget, charges.len()), ("20".parse()?, count), "worker {name}");

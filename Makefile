@@ -27,7 +27,7 @@ KERNELS_WORKSPACE := --manifest-path bench/kernels/Cargo.toml --target-dir "$(TA
 SILHOUETTE_PYTHON ?= $(CACHE)/python
 VENV := $(SILHOUETTE_PYTHON)
 # Folders with Python that is not part of the package.
-PYTHON_TOOLS := bench/release tests/tools tools/site
+PYTHON_TOOLS := bench/release deploy/examples/shortest-paths tests/tools tools/site
 PYTHON_TESTS := tests/hosting tests/proxies tests/second_reader
 
 # How many system tests run at a time. The default is two per core, if there is enough memory.
@@ -53,6 +53,8 @@ TIME_LIMIT := --config 'target."cfg(all())".runner = "timeout --foreground --ver
 REPORT_TIME := -Z unstable-options --report-time
 # Each of these profiles has its own report of the tests' times.
 unit system test-released test-documentation: export NEXTEST_PROFILE = $@
+# Root runs the short system tests as another user, so that CI notices if one needs root without saying so.
+AS_ORDINARY_USER := $(if $(filter 0,$(shell id -u)),--config 'target."cfg(all())".runner = "tests/tools/as-ordinary-user.sh"')
 else
 SYSTEM_TEST := RUST_TEST_THREADS=$(SYSTEM_TEST_THREADS) $(TEST)
 endif
@@ -114,6 +116,9 @@ clean: ## Delete the target directory
 # Cargo keeps all cores busy only if it compiles many programs at once.
 BUILD_TESTS := $(CARGO) build --locked --workspace --bins --examples --tests
 
+# Many systems keep /tmp in memory, where the nodes' files would fill it.
+test test-long: export TMPDIR ?= /var/tmp
+
 # The tools come first, so that a missing one is reported before the long build.
 test: setup short-test-tools python-environment ## Run the unit, system and Python tests, except for the long ones
 	$(BUILD_TESTS)
@@ -139,7 +144,7 @@ ci: ## Run what every change must pass, and print the time of each part and of t
 ci-full: ## Run ci, and then the second tier: ci-extras and ci-kind
 	@$(LANES) first-tier extras kind
 
-ci-extras: ## Run lint-extras, site, test-arm, test-constant-time, test-released-python, test-hosting and test-extension
+ci-extras: ## Run the second tier without kind: other targets and languages, browsers, proxies, hosting and released callers
 	@$(LANES) extras
 
 ci-kind: ## Start kind, and run test-kind and test-image

@@ -44,15 +44,18 @@ run_first_tier() {
     made+=(python-environment)
     # Everything else that compiles comes next, since a compiler would starve the nodes of a test. Cargo locks its target
     # directory, so the second lane has the targets with directories of their own.
-    stage 'released-programs doctests python-package lint released-callers' 'web lint-browser test-scripts'
+    stage 'released-programs doctests python-package lint' 'web lint-browser test-scripts'
     # Many of these tests mostly wait.
-    stage 'system test-browser test-second-reader' 'test-api-server test-charts unit test-released demo python test-proxies test-documentation'
+    stage 'system-without-year test-documentation' 'test-api-server test-charts unit test-released demo python'
     make --no-print-directory slowest-tests
 }
 
 run_extras() {
-    timed setup
-    stage 'lint-extras test-released-python' 'test-arm test-constant-time site'
+    # Both lanes need these, and must not fetch or build them at the same time.
+    each setup python-environment programs released-programs python-package web </dev/null || status=1
+    made+=(python-environment programs released-programs python-package web)
+    stage 'lint-extras released-callers' 'test-arm test-constant-time site'
+    stage 'simulated-year test-browser test-second-reader' 'test-proxies test-released-python test-go'
     each test-hosting test-extension </dev/null || status=1
 }
 

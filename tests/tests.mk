@@ -5,6 +5,7 @@ SILHOUETTE_RELEASED ?= $(CACHE)/released
 export SILHOUETTE_RELEASED
 commit-of = $(shell awk -F '"' '/^const $(1): / { print $$2 }' tests/harness/src/binaries.rs)
 RELEASED_COMMIT := $(call commit-of,RELEASED)
+V0_7_COMMIT := $(call commit-of,V0_7)
 V0_6_COMMIT := $(call commit-of,V0_6)
 V0_5_COMMIT := $(call commit-of,V0_5)
 V0_4_COMMIT := $(call commit-of,V0_4)
@@ -15,21 +16,26 @@ V0_1_COMMIT := $(call commit-of,V0_1)
 WITH_PROMTOOL = PATH="$$PATH:$(SILHOUETTE_TOOLS)/platform"
 
 ##@ Tests with real nodes
-.PHONY: system test-documentation test-released test-released-python released-callers
+.PHONY: system system-without-year simulated-year test-documentation test-released test-released-python released-callers test-go
 .PHONY: test-hosting test-proxies proxy-tools test-second-reader test-scripts short-test-tools system-test-tools
 .PHONY: released-programs older-programs
 
 SELECTED_TEST_TOOLS := $(if $(filter short,$(TEST_LENGTH)),short-test-tools,system-test-tools)
 
 system: programs test-runner $(SELECTED_TEST_TOOLS) ## Test real nodes that are killed, paused, cut off, slowed down and wiped (TESTS=NAME selects some)
-	$(WITH_PROMTOOL) $(SYSTEM_TEST) --test system -- $(LENGTH_FILTER) $(TESTS)
+	$(WITH_PROMTOOL) $(SYSTEM_TEST) $(AS_ORDINARY_USER) --test system -- $(LENGTH_FILTER) $(TESTS)
+
+# CI runs the simulated year in its second tier.
+system-without-year: TESTS := --skip long::year::
+simulated-year: TESTS := long::year::
+system-without-year simulated-year: system
 
 test-documentation: programs test-runner system-test-tools tools ## Run every command of the documentation (needs root on Linux)
 	@tools/setup.sh openssl go
 	@ln -sf "$$(go env GOROOT)/bin/go" "$(SILHOUETTE_TOOLS)/go"
 	$(SYSTEM_TEST) --test documentation
 
-test-released: programs test-runner released-programs released-callers tools ## Test beside the last release (needs the Git history)
+test-released: programs test-runner released-programs tools ## Test beside the last release (needs the Git history)
 	$(SYSTEM_TEST) --test released
 
 # The namespace for processes ends all servers together with the tests.
@@ -57,8 +63,12 @@ test-hosting: $(if $(ARCHIVE),,programs) python-environment ## Follow "Host a li
 test-released-python: programs python-package ## Run the last release's Python tests with today's package
 	tests/tools/check-released-python.sh $(RELEASED_COMMIT) "$(VENV)"/bin/python
 
-released-callers: setup
+released-callers: setup ## Check that the last release's Rust programs compile with today's libraries
 	tests/tools/check-released-callers.sh $(RELEASED_COMMIT)
+
+test-go: programs ## Generate Go stubs from the proto files, and run a Go worker with a real node
+	@tools/setup.sh go protoc
+	tests/tools/check-go-worker.sh "$(TARGET)/debug"
 
 test-scripts: python-environment ## Test the Makefile, the soak's runner, the verdict of bench-release, and fetching servers (needs Debian or Ubuntu)
 	"$(VENV)"/bin/python -m pytest --timeout 600 -p no:cacheprovider $(PYTHON_TOOLS)
@@ -78,6 +88,7 @@ programs-of = server-of-$(1) graph-of-$(1) operator-of-$(1)
 
 released-programs: $(call programs-of,$(RELEASED_COMMIT))
 
+V0_7_PROGRAMS := $(call programs-of,$(V0_7_COMMIT))
 V0_6_PROGRAMS := $(call programs-of,$(V0_6_COMMIT))
 V0_5_PROGRAMS := $(call programs-of,$(V0_5_COMMIT))
 V0_4_PROGRAMS := $(call programs-of,$(V0_4_COMMIT))
@@ -85,7 +96,7 @@ V0_3_PROGRAMS := $(call programs-of,$(V0_3_COMMIT))
 V0_2_PROGRAMS := $(call programs-of,$(V0_2_COMMIT))
 V0_1_PROGRAMS := server-of-$(V0_1_COMMIT)
 
-older-programs: $(V0_6_PROGRAMS) $(V0_5_PROGRAMS) $(V0_4_PROGRAMS) $(V0_3_PROGRAMS) $(V0_2_PROGRAMS) $(V0_1_PROGRAMS)
+older-programs: $(V0_7_PROGRAMS) $(V0_6_PROGRAMS) $(V0_5_PROGRAMS) $(V0_4_PROGRAMS) $(V0_3_PROGRAMS) $(V0_2_PROGRAMS) $(V0_1_PROGRAMS)
 
 # Builds these programs of a commit, unless the last of them is there.
 build-released = [ -x "$(SILHOUETTE_RELEASED)/$*/$(lastword $(1))" ] || \

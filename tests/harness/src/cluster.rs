@@ -30,6 +30,8 @@ use super::{
 const SHOWN_LINES: usize = 15;
 /// How long a node has to name its leader. A paused node accepts connections, but never answers.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
+/// Many systems keep `/tmp` in memory, where the reserves and databases of a few clusters would fill it.
+const TEMPORARY_ON_DISK: &str = "/var/tmp";
 
 /// Nodes with data directories of their own in one temporary folder.
 ///
@@ -141,7 +143,9 @@ impl Cluster {
 
     fn empty(configuration: Configuration) -> Result<Self> {
         raise_open_file_limit()?;
-        let folder = tempfile::Builder::new().prefix("silhouette-").tempdir().context("cannot make a folder")?;
+        let parent = std::env::var_os("TMPDIR").unwrap_or_else(|| TEMPORARY_ON_DISK.into());
+        let folder =
+            tempfile::Builder::new().prefix("silhouette-").tempdir_in(parent).context("cannot make a folder")?;
         // nextest kills a test at its time limit, and then `drop` cannot name the folder.
         if std::env::var_os("NEXTEST").is_some() {
             eprintln!("--- the nodes' files are in {}", folder.path().display());
@@ -406,6 +410,8 @@ impl Drop for Cluster {
         let Some(folder) = self.folder.take() else { return };
         for node in &self.nodes {
             eprintln!("--- the log of {} ends with:\n{}", node.name(), node.log_tail(SHOWN_LINES));
+            // It says nothing about the failure, and would take the space that the next tests need.
+            let _ = std::fs::remove_file(node.data().join("reserve"));
         }
         eprintln!("--- everything is kept in {}", folder.keep().display());
     }

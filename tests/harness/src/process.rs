@@ -54,7 +54,7 @@ impl Process {
         Ok(Memory { resident: bytes("VmRSS:")?, peak: bytes("VmHWM:")? })
     }
 
-    /// Resets its peak memory usage. Only Linux can do that.
+    /// Resets its peak memory usage. That needs root on Linux, since nodes protect their memory.
     pub fn reset_peak_memory(&self) -> Result<()> {
         std::fs::write(format!("/proc/{}/clear_refs", self.id()), "5").context("cannot reset a process's peak")
     }

@@ -220,7 +220,7 @@ async fn a_request_that_never_arrives_gives_its_memory_back() -> Result<()> {
 async fn long_requests_at_both_addresses_take_only_the_memory_that_a_mirror_has_beside_its_lists() -> Result<()> {
     /// Of the 153 MiB that the default budget leaves of 512.
     const MOST_GROWTH_BYTES: u64 = 100 << 20;
-    if needs::is_skipped(&[Need::Linux])? {
+    if needs::is_skipped(&[Need::Root])? {
         return Ok(());
     }
     let (cluster, _) = serving(Configuration::short_times()).await?;

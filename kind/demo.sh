@@ -35,6 +35,17 @@ stop_watching() {
     watching=()
 }
 
+# Prints a row of `kubectl get slc` only if the cluster's readiness, quorum or leader has changed.
+watch_cluster() {
+    local is_ready='.status.conditions[?(@.type=="Ready")].status'
+    watch slc demo -o "custom-columns=NAME:.metadata.name,READY:$is_ready,QUORUM:.status.quorum,LEADER:.status.leader" > >(
+        while IFS= read -r row; do
+            [ "$row" = "${previous:-}" ] || echo "$row"
+            previous=$row
+        done
+    )
+}
+
 # field OBJECT JSONPATH
 field() { enter kubectl -n "$namespace" get "$1" -o "jsonpath=$2"; }
 
@@ -69,7 +80,7 @@ install_charts() {
         --wait --timeout 5m >/dev/null
     enter helm upgrade --install demo ../charts/silhouette-cluster -n "$namespace" "${with[@]}" \
         --set tls.mode=Disabled --set storage.size=1Gi --set resources.memory=512Mi >/dev/null
-    watch slc demo
+    watch_cluster
     until_cluster_is "$namespace" Ready
     stop_watching
 }
@@ -112,7 +123,7 @@ watch_probes() {
 finish_round_without_leader() {
     former=$(field slc/demo '{.status.leader}')
     say "deleting the leader's pod $former, while the other workers publish; then all look up values by private queries"
-    watch slc demo
+    watch_cluster
     watch_probes
     enter kubectl -n "$namespace" patch "job/$round" --patch "{\"spec\": {\"parallelism\": $workers}}" >/dev/null
     enter kubectl -n "$namespace" delete pod "$former" --timeout 5m >/dev/null

@@ -56,11 +56,12 @@ spec:
           securityContext: *security
           resources: *resources
       containers:
-        # By private queries: no member learns which vertices are asked for.
+        # By private queries: no member learns which vertices are asked for. A pod's log mixes messages with the answers, and
+        # a slow lookup would print one without --quiet.
         - name: look-up
           image: *image
           command: *command
-          args: [round, get, "@ROUND@", --mode, pir, --from, /pairs/look-up-$(JOB_COMPLETION_INDEX).tsv]
+          args: [--quiet, round, get, "@ROUND@", --mode, pir, --from, /pairs/look-up-$(JOB_COMPLETION_INDEX).tsv]
           env: *env
           volumeMounts: *mounts
           securityContext: *security

@@ -126,8 +126,8 @@ spec:
                       type: object
                     worker:
                       description: |-
-                        For `Worker`: the only name under which a pod may publish. `{completion}` is its index in an indexed Job, `{job}`
-                        the Job and `{pod}` the pod.
+                        For `Worker`: the name under which a pod may publish. `{completion}` is its index in an indexed Job, `{job}`
+                        the Job and `{pod}` the pod. `{any}` stands for any text, so with `w{any}` every pod may publish every part.
                       maxLength: 128
                       minLength: 1
                       type: string

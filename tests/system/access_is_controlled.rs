@@ -7,6 +7,7 @@ mod health;
 mod lying_workers;
 mod names;
 mod own_authority;
+mod pools;
 mod revoking;
 mod series;
 mod teams;

@@ -169,7 +169,7 @@ impl fmt::Display for Identity {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rights {
     pub role: Role,
-    /// The only name under which it may publish.
+    /// The name under which it may publish, in which [`ANY_NAME`] stands for any text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worker: Option<String>,
     /// Patterns of the rounds that it may use, such as `levels-*`; `None` for all rounds.
@@ -191,7 +191,15 @@ impl Rights {
         };
         self.rounds.as_ref().is_none_or(|patterns| patterns.iter().any(covers))
     }
+
+    /// Whether it may publish under this name.
+    pub fn cover_worker(&self, name: &str) -> bool {
+        self.worker.as_deref().is_some_and(|pattern| matches_with(ANY_NAME, pattern, name))
+    }
 }
+
+/// Stands for any text in the name of a worker. `*` cannot, since earlier tokens may have it as a part of one name.
+pub const ANY_NAME: &str = "{any}";
 
 /// Ends the pattern of a series. No id contains `#`, so for earlier releases such a pattern covers nothing.
 const ANY_NUMBER: &str = "/#";
@@ -284,9 +292,13 @@ impl From<Identity> for Rights {
 
 /// Whether a pattern, in which `*` stands for any text, fits a whole id.
 pub(crate) fn matches(pattern: &str, id: &str) -> bool {
-    let Some((start, rest)) = pattern.split_once('*') else { return pattern == id };
+    matches_with("*", pattern, id)
+}
+
+fn matches_with(wildcard: &str, pattern: &str, id: &str) -> bool {
+    let Some((start, rest)) = pattern.split_once(wildcard) else { return pattern == id };
     let Some(mut id) = id.strip_prefix(start) else { return false };
-    let mut parts: Vec<&str> = rest.split('*').collect();
+    let mut parts: Vec<&str> = rest.split(wildcard).collect();
     let end = parts.pop().unwrap_or_default();
     for part in parts {
         // The earliest match leaves the most text for the parts that follow.
@@ -299,6 +311,17 @@ pub(crate) fn matches(pattern: &str, id: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_placeholder_stands_for_other_names_of_workers() {
+        let covers =
+            |worker: &str, name| Rights { worker: Some(worker.into()), ..Rights::of(Role::Worker) }.cover_worker(name);
+        assert!(
+            covers("w{any}", "w17") && covers("{any}", "north") && covers("a-{any}-*", "a-1-*") && covers("*", "*")
+        );
+        assert!(!covers("w{any}", "v17") && !covers("a-{any}-*", "a-1-2") && !covers("*", "w0") && !covers("w*", "w0"));
+        assert!(!Rights::of(Role::Worker).cover_worker("w0"));
+    }
 
     #[test]
     fn identities_read_back() {

@@ -7,8 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
 
 use crate::{
-    Certificate, ClusterName, Grant, GrantWithShare, Identity, NamePattern, NodeNames, Revocation, Revocations, Rights,
-    Role, Subject, TokenError, TokenKeys, VerifiedToken, parse_memory, series_pattern,
+    ANY_NAME, Certificate, ClusterName, Grant, GrantWithShare, Identity, NamePattern, NodeNames, Revocation,
+    Revocations, Rights, Role, Subject, TokenError, TokenKeys, VerifiedToken, parse_memory, series_pattern,
 };
 
 /// Why the holder of a valid token has no rights.
@@ -91,7 +91,8 @@ struct Rule {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     anyone: bool,
     role: Role,
-    /// The worker's name. For a pod, `{completion}` is its index in an indexed Job, `{job}` the Job and `{pod}` the pod.
+    /// The worker's name, in which `{any}` stands for any text. For a pod, `{completion}` is its index in an indexed Job, `{job}`
+    /// the Job and `{pod}` the pod.
     worker: Option<String>,
     /// Patterns of rounds.
     rounds: Option<Vec<String>>,
@@ -308,18 +309,20 @@ impl Rule {
 
 /// Fills in a worker's name. The pods of an indexed Job are called `JOB-INDEX-RANDOM`.
 fn worker_of_pod(template: &str, pod: Option<&str>) -> Result<String, Denied> {
-    if !template.contains('{') {
+    let depends_on_pod = |name: &str| name.replace(ANY_NAME, "").contains('{');
+    if !depends_on_pod(template) {
         return Ok(template.to_owned());
     }
     let no_pod = || Denied::Forbidden("the token belongs to no pod, from whose name the worker's follows".to_owned());
     let pod = pod.ok_or_else(no_pod)?;
     let mut name = template.replace("{pod}", pod);
-    if name.contains('{') {
+    if depends_on_pod(&name) {
         let mut parts = pod.rsplitn(3, '-').skip(1);
         let index = parts.next().filter(|index| index.parse::<u32>().is_ok());
         let (Some(index), Some(job)) = (index, parts.next()) else {
             return Err(Denied::Forbidden(format!(
-                "pod {pod} is not one of an indexed Job, from whose index the worker's name follows"
+                "pod {pod} is not one of an indexed Job, from whose index the worker's name follows; a rule with a name such as \
+                 w{ANY_NAME} lets any pod publish any part"
             )));
         };
         name = name.replace("{completion}", index).replace("{job}", job);
@@ -416,6 +419,8 @@ mod tests {
         assert_eq!(name("w{completion}", Some("publish-3-x7k2p")).as_deref(), Some("w3"));
         assert_eq!(name("{job}-{completion}", Some("a-b-12-x7k2p")).as_deref(), Some("a-b-12"));
         assert_eq!(name("{pod}", Some("web-0")).as_deref(), Some("web-0"));
+        assert_eq!(name("w{any}", None).as_deref(), Some("w{any}"));
+        assert_eq!(name("{pod}-{any}", Some("solver-0")).as_deref(), Some("solver-0-{any}"));
         assert_eq!(name("fixed", None).as_deref(), Some("fixed"));
         assert_eq!(name("w{completion}", Some("publish-x7k2p")), None);
         assert_eq!(name("w{completion}", None), None);

@@ -172,8 +172,8 @@ pub struct AccessRule {
     pub service_account: AccountRef,
     /// The role of the pods: `Reader`, `Worker`, `Publisher`, `Coordinator` or `Administrator`.
     pub role: AccessRole,
-    /// For `Worker`: the only name under which a pod may publish. `{completion}` is its index in an indexed Job, `{job}`
-    /// the Job and `{pod}` the pod.
+    /// For `Worker`: the name under which a pod may publish. `{completion}` is its index in an indexed Job, `{job}`
+    /// the Job and `{pod}` the pod. `{any}` stands for any text, so with `w{any}` every pod may publish every part.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub worker: Option<String>,

@@ -6,7 +6,7 @@ use std::{fmt, sync::Arc};
 
 use http::HeaderMap;
 use silhouette_proto::{CLIENT_VERSION_HEADER, SERIES_WORKER};
-use silhouette_tls::{Grant, GrantWithShare, Rights, Role};
+use silhouette_tls::{ANY_NAME, Grant, GrantWithShare, Rights, Role};
 
 use super::{Facts, principal::Principal};
 use crate::{
@@ -214,16 +214,27 @@ impl Caller {
         let is_named = |grant: &Grant| match grant.rights.role {
             Role::Node => true,
             Role::Publisher => worker.as_str() == SERIES_WORKER,
-            _ => grant.rights.worker.as_deref() == Some(worker.as_str()),
+            // A placeholder must not let a worker replace lists.
+            _ if worker.as_str() == SERIES_WORKER => grant.rights.worker.as_deref() == Some(SERIES_WORKER),
+            _ => grant.rights.cover_worker(worker.as_str()),
         };
         if self.any_grant(|grant| covers(grant) && is_named(grant)) {
             return Ok(());
         }
-        let why =
-            match self.grants().iter().filter(|grant| covers(grant)).find_map(|grant| grant.rights.worker.as_ref()) {
-                Some(name) => format!("worker {name} may publish as {name}, not as {worker}"),
-                None => "the caller's credentials name no worker".to_owned(),
-            };
+        let why = match self
+            .grants()
+            .iter()
+            .filter(|grant| covers(grant))
+            .find_map(|grant| grant.rights.worker.as_ref())
+        {
+            Some(name) if name.contains('*') => {
+                format!(
+                    "worker {name} may not publish as {worker}; in its name, {ANY_NAME} stands for any text, but * does not"
+                )
+            }
+            Some(name) => format!("worker {name} may publish as {name}, not as {worker}"),
+            None => "the caller's credentials name no worker".to_owned(),
+        };
         Err(ApiError::Forbidden { why })
     }
 

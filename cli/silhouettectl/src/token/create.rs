@@ -19,6 +19,7 @@ use crate::{
 Examples:
   silhouettectl token create --worker w3 --rounds 'levels-*' --for 24h \\
     > w3.token
+  silhouettectl token create --worker 'w{any}' --rounds 'levels-*' > pool.token
   silhouettectl token create --role reader --for 7d > readers.token
   silhouettectl token create --role publisher --series blocklist > daily.token
   silhouettectl token create --role coordinator --rounds 'team-a/*' \\
@@ -31,7 +32,7 @@ since clocks differ. To end it earlier, give its id, which the command prints to
 standard error, to `token revoke`."
 )]
 pub(crate) struct Create {
-    /// Name of the worker that may publish with the token
+    /// Name of the worker that may publish with the token; `{any}` stands for any text, as in `w{any}`
     #[arg(long, value_name = "NAME", required_unless_present = "role", conflicts_with = "role")]
     worker: Option<String>,
     /// Role of any other caller: reader, publisher, coordinator, operator, administrator, mirror or metrics

@@ -15,8 +15,8 @@ use silhouette_proto::v1::{
 };
 
 use crate::{
-    Agreement, Cluster, Error, GetMany, Limits, Publish, Reason, Revision, Round, RoundName, RoundSpec, RoundUid,
-    Series, Shape, Wait, Watch,
+    Agreement, Cluster, Error, GetMany, Limits, Pairs, Publish, Reason, Revision, Round, RoundName, RoundSpec,
+    RoundUid, Series, Shape, Wait, Watch,
     network::{Call, Network, rounds},
     publish::{Chunks, Destination},
     request::with_request_id,
@@ -229,7 +229,8 @@ impl Client {
     /// Publishing the same pairs again, from this process or another, succeeds and changes nothing. Soon after the
     /// round is Ready, the cluster destroys its pairs. From then on the worker can repeat the call with any content: it
     /// succeeds, but the first publication stays in effect. [`unchecked`](crate::Published::unchecked) says so, and a
-    /// warning is logged. To replace values, use a [`Series`].
+    /// warning is logged. With [`Publish::compare`], different content is an error even then. To replace values, use a
+    /// [`Series`].
     ///
     /// ```no_run
     /// # async fn run(client: silhouette_client::Client, round: silhouette_client::RoundUid)
@@ -291,13 +292,14 @@ impl Client {
         Publish::new(self.clone(), Destination::Start(id.into(), spec.clone()), worker.into(), chunks)
     }
 
-    /// Waits until a round is Ready, which means that its values can be looked up.
+    /// Waits until a round is Ready, which means that its values can be looked up. A [long wait](Wait::on_long_wait) logs
+    /// which workers are missing. If the round was sealed without some of them, [`Round::workers`] has those that published.
     ///
     /// # Errors
     /// [`Error::RoundFailed`] or [`Error::RoundGone`] if the round will never be Ready; [`Error::TimedOut`] after
     /// [`Wait::timeout`].
     pub fn wait<'a>(&self, round: RoundUid) -> Wait<'a> {
-        Wait::new(self.clone(), round)
+        Wait::new(self, round)
     }
 
     /// Watches a round: returns its current state, then each change.
@@ -443,6 +445,24 @@ impl Client {
         GetMany::new(self.source(), round.into(), keys)
     }
 
+    /// Downloads all pairs of a [plain](RoundSpec::plain) round.
+    ///
+    /// ```no_run
+    /// # async fn run(client: silhouette_client::Client) -> Result<(), silhouette_client::Error> {
+    /// for (word, count) in client.pairs("histogram-1").await?.iter() {
+    ///     println!("{}: {}", word.escape_ascii(), count.escape_ascii());
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`Error::Precondition`] with `ROUND_NOT_PLAIN` for any other round, since its encoding contains no keys;
+    /// [`Error::Refused`] with `ROUND_NOT_READY`, `ROUND_FAILED` or `ROUND_NOT_FOUND`.
+    pub async fn pairs(&self, round: impl Into<RoundName>) -> Result<Pairs, Error> {
+        with_request_id(Pairs::download(self.source(), round.into())).await
+    }
+
     /// Returns the public description of a Ready round: what lookups cost, and what a node can observe of them.
     ///
     /// # Errors
@@ -493,6 +513,7 @@ mod tests {
         is_send(&client.get(uid, "key"));
         is_send(&client.get_many(uid, ["key"]).on_progress(|_| ()).into_future());
         is_send(&client.shape(uid));
+        is_send(&client.pairs(uid));
         let series = client.series("list");
         is_send(&series.publish([("key", "value")]).into_future());
         let list = ListBuilder::new(KeyKind::Text).expect("a salt").finish().expect("it is in memory");

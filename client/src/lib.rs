@@ -110,7 +110,7 @@ pub use network::{Proxies, retry_after};
 pub use publish::{Publish, Published};
 pub use refusal::Refusal;
 pub use request_id::RequestId;
-pub use retrieval::{Answers, GetMany, Method, Mode, Shape, Traffic};
+pub use retrieval::{Answers, GetMany, Method, Mode, Pairs, Shape, Traffic};
 pub use rounds::{
     AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Revision, Round,
     RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,

@@ -8,6 +8,6 @@ pub use silhouette_lists::{
 };
 #[doc(hidden)]
 pub use silhouette_lists::{
-    Compilation, Input, KeyFile, KeyLayout, Report, arrange, is_comment, is_html, is_title, read_file_with_progress,
-    read_keys, suggest_flags, wrong_column_warning,
+    Column, Compilation, Input, KeyFile, KeyLayout, Report, arrange, is_comment, is_html, is_title,
+    read_file_with_progress, read_keys, suggest_flags, wrong_column_warning,
 };

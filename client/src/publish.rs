@@ -1,6 +1,7 @@
 //! Publishes the pairs of one worker.
 
 mod chunks;
+mod comparison;
 mod stream;
 
 use std::{
@@ -16,12 +17,14 @@ use stream::Upload;
 use tokio::time::timeout;
 
 use crate::{
-    Client, Error, Progress, RoundSpec, RoundUid,
+    Client, Error, Progress, Reason, RoundSpec, RoundUid,
     network::{Call, RetryingCall, rounds},
     request,
     request::with_request_id,
     rounds::read_uid,
 };
+
+const NEW_NAME_ADVICE: &str = "if this is a new run, give its rounds new names";
 
 /// The result of a publication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +37,7 @@ pub struct Published {
     /// Whether the worker had already published exactly this content, unless `unchecked` is set.
     pub already: bool,
     /// Whether the worker had already published, but the content could not be compared because the round's pairs have
-    /// been destroyed since. The first publication remains in effect.
+    /// been destroyed since. The first publication remains in effect. See [`Publish::compare`].
     pub unchecked: bool,
 }
 
@@ -45,6 +48,7 @@ pub struct Publish<'a> {
     destination: Destination,
     worker: String,
     chunks: Chunks,
+    compares: bool,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
 }
 
@@ -58,7 +62,7 @@ pub(crate) enum Destination {
 
 impl<'a> Publish<'a> {
     pub(crate) fn new(client: Client, destination: Destination, worker: String, chunks: Chunks) -> Self {
-        Self { client, destination, worker, chunks, observe: Box::new(|_| ()) }
+        Self { client, destination, worker, chunks, compares: false, observe: Box::new(|_| ()) }
     }
 
     /// Sets a callback for progress, in bytes of pairs that are durable.
@@ -67,7 +71,55 @@ impl<'a> Publish<'a> {
         self
     }
 
-    async fn run(mut self) -> Result<Published, Error> {
+    /// Compares a repeated publication with the round even after the nodes have destroyed its pairs, by downloading it. A
+    /// worker that has merely restarted then gets no warning, and a second run with other values fails with
+    /// `PUBLICATION_DIFFERS` instead of reading the first run's results. A key that is left out this time is not noticed.
+    ///
+    /// The publication remains [`unchecked`](Published::unchecked) if the round allows conflicts or forbids downloads, or if
+    /// the download fails or would exceed 128 MiB. [A warning](Client::take_warnings) then gives the reason.
+    pub fn compare(mut self) -> Self {
+        self.compares = true;
+        self
+    }
+
+    async fn run(self) -> Result<Published, Error> {
+        if self.compares {
+            return Box::pin(self.send_and_compare()).await.map_err(advise_new_name);
+        }
+        let worker = self.worker.clone();
+        let published = self.send().await?;
+        if published.unchecked {
+            tracing::warn!(
+                round = %published.round,
+                worker,
+                "these pairs were ignored: the worker has already published to the round, which can no longer compare them; \
+                 use Publish::compare to check them"
+            );
+        }
+        Ok(published)
+    }
+
+    async fn send_and_compare(self) -> Result<Published, Error> {
+        let (client, worker, own) = (self.client.clone(), self.worker.clone(), self.chunks.clone());
+        let published = self.send().await?;
+        if !published.unchecked {
+            return Ok(published);
+        }
+        match comparison::has_pairs(&client, published.round, &own).await {
+            Ok(true) => Ok(Published { unchecked: false, ..published }),
+            Ok(false) => Err(comparison::differs(&worker)),
+            Err(obstacle) => {
+                client.network.warnings.add(&format!(
+                    "these pairs were ignored: {worker} has already published to round {}, and they cannot be compared with \
+                     it because {obstacle}; {NEW_NAME_ADVICE}",
+                    published.round
+                ));
+                Ok(published)
+            }
+        }
+    }
+
+    async fn send(mut self) -> Result<Published, Error> {
         let network = Arc::clone(&self.client.network);
         let (pairs, total) = (self.chunks.pairs(), self.chunks.bytes_before(self.chunks.len()));
         (self.observe)(Progress { done: 0, total });
@@ -88,13 +140,6 @@ impl<'a> Publish<'a> {
                 (round, Box::pin(upload.run(attempts, &mut self.observe)).await?)
             };
         (self.observe)(Progress { done: total, total });
-        if unchecked {
-            tracing::warn!(
-                %round,
-                worker = self.worker,
-                "these pairs were ignored: the worker has already published to the round, which can no longer compare them"
-            );
-        }
         Ok(Published { round, pairs, already, unchecked })
     }
 
@@ -155,6 +200,15 @@ impl<'a> Publish<'a> {
             }
         }
     }
+}
+
+fn advise_new_name(mut error: Error) -> Error {
+    if let Error::Refused(refusal) = &mut error
+        && refusal.is(Reason::PublicationDiffers)
+    {
+        refusal.advise(NEW_NAME_ADVICE);
+    }
+    error
 }
 
 impl<'a> IntoFuture for Publish<'a> {

@@ -1,6 +1,8 @@
 //! Defines rounds, their specs and their changes.
 
+mod attendance;
 mod spec;
+mod wait;
 mod watch;
 
 use std::{fmt, time::Duration};
@@ -10,7 +12,8 @@ use silhouette_lists::Manifest;
 use silhouette_proto::{Feature, v1};
 pub use spec::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundSpec, ValueLength, ValueType, Workers};
 pub(crate) use spec::{downloads_from_wire, value_type_from_wire, value_type_to_wire};
-pub use watch::{Revision, RoundChange, Wait, Watch};
+pub use wait::Wait;
+pub use watch::{Revision, RoundChange, Watch};
 
 use crate::{Digest, Error, HashedList, MemberId, RoundUid};
 
@@ -106,7 +109,7 @@ pub struct Round {
     pub workers_published: u32,
     /// Number of workers that the round waits for.
     pub workers_expected: u32,
-    /// Each worker that has started to publish; empty once the round is Ready.
+    /// Each worker that has started to publish. It is empty once the round is Ready, unless it was sealed without some workers.
     pub workers: Vec<WorkerProgress>,
     /// Number of pairs that the encoding has room for; `None` before sealing. Nodes do not report the actual number.
     pub capacity: Option<u64>,

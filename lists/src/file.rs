@@ -31,7 +31,7 @@ mod table;
 use std::io::{self, Read};
 
 pub use advice::suggest_flags;
-pub use columns::Columns;
+pub use columns::{Column, Columns};
 pub use document::is_html;
 use entries::{Entries, ParseValue, Role};
 pub use error::FileError;

@@ -94,7 +94,7 @@ pub use draft::{PartDraft, Signing};
 pub use error::ListError;
 #[cfg(feature = "native")]
 pub use file::{
-    Columns, FileError, KeyColumn, KeyFile, KeyLayout, ListFile, ReadProgress, is_comment, is_html, is_title,
+    Column, Columns, FileError, KeyColumn, KeyFile, KeyLayout, ListFile, ReadProgress, is_comment, is_html, is_title,
     read_file, read_file_with_progress, read_key_column, read_keys, suggest_flags, wrong_column_warning,
 };
 #[cfg(feature = "native")]

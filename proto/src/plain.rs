@@ -69,6 +69,11 @@ impl PlainPairs {
         let index = self.places.binary_search_by(|[other, _]| self.bytes[other.clone()].cmp(key)).ok()?;
         Some(&self.bytes[self.places[index][1].clone()])
     }
+
+    /// Each key with its value, in ascending order of the keys.
+    pub fn iter(&self) -> impl Iterator<Item = PairSlices<'_>> {
+        self.places.iter().map(|[key, value]| (&self.bytes[key.clone()], &self.bytes[value.clone()]))
+    }
 }
 
 impl fmt::Debug for PlainPairs {
@@ -115,6 +120,9 @@ mod tests {
             for key in pairs.keys().chain([&other]) {
                 prop_assert_eq!(read.vartime_get(key), pairs.get(key).map(Vec::as_slice));
             }
+            let mut sorted: Vec<_> = pairs.iter().map(|(key, value)| (&key[..], &value[..])).collect();
+            sorted.sort_unstable();
+            prop_assert_eq!(read.iter().collect::<Vec<_>>(), sorted);
         }
 
         #[test]

@@ -123,7 +123,7 @@ reasons! {
         DuplicateKey = "DUPLICATE_KEY", InvalidArgument;
         /// Another worker has already published the key, and the round rejects conflicts.
         KeyConflict = "KEY_CONFLICT", AlreadyExists;
-        /// This worker has already published different content.
+        /// This worker has already published different content. A new run of a program needs new names for its rounds.
         PublicationDiffers = "PUBLICATION_DIFFERS", AlreadyExists;
         /// The commit's chunk count, pair count or digest does not match the uploaded chunks.
         PublicationIncomplete = "PUBLICATION_INCOMPLETE", InvalidArgument;
@@ -249,6 +249,8 @@ reasons! {
         WrongClock = "WRONG_CLOCK", FailedPrecondition;
         /// The round belongs to a hashed list, which is read through its series.
         RoundHashed = "ROUND_HASHED", FailedPrecondition;
+        /// Only the pairs of a plain round can be listed. The encoding of any other round contains no keys.
+        RoundNotPlain = "ROUND_NOT_PLAIN", FailedPrecondition;
         /// The operating system provided no random bytes.
         NoRandomness = "NO_RANDOMNESS", Internal;
     }

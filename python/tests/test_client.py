@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import termios
+import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -21,6 +22,7 @@ from nodes import PROGRAMS, running_node
 from silhouette_client import (
     AsyncClient,
     Client,
+    Published,
     RefusedError,
     Round,
     RoundGoneError,
@@ -306,3 +308,47 @@ def test_publishing_again_warns_once_the_pairs_cannot_be_compared(client: Client
         while not client.publish(round, "w0", {"k": 1}).unchecked:
             assert not caught
     assert ["can no longer compare" in str(each.message) for each in caught] == [True]
+
+
+def test_comparing_tells_a_restart_from_a_second_run(client: Client) -> None:
+    round = client.start_round("compared", RoundSpec(workers=1, max_pairs=10, value_type=int))
+    client.publish(round, "w0", {"k": 1})
+    with warnings.catch_warnings(action="ignore"):
+        while not client.publish(client.wait(round), "w0", {"k": 1}).unchecked:
+            pass
+    assert client.publish(round, "w0", {"k": 1}, compare=True) == Published(pairs=1, already=True, unchecked=False)
+    with pytest.raises(RefusedError, match="give its rounds new names") as refused:
+        client.publish_array(round, "w0", ["k"], [2], compare=True)
+    assert refused.value.reason == "PUBLICATION_DIFFERS"
+
+
+def test_a_long_wait_and_its_timeout_name_the_missing_workers(client: Client, caplog: pytest.LogCaptureFixture) -> None:
+    round = client.start_round("late", RoundSpec(workers=["north", "south"], max_pairs=10))
+    client.publish(round, "north", {})
+    with ThreadPoolExecutor() as threads:
+        waiting = threads.submit(client.wait, round, timeout=300)
+        while not (caplog.records or waiting.done()):
+            time.sleep(0.1)
+        with pytest.raises(TimedOutError, match="late is still waiting for south"):
+            client.wait(round, timeout=3)
+        client.seal_round(round)
+        assert waiting.result().workers == ("north",)
+    assert caplog.records[0].name == "silhouette_client"
+    assert caplog.records[0].getMessage().endswith("late is still waiting for south")
+
+
+def test_only_a_plain_round_is_listed(client: Client) -> None:
+    plain = client.start_round("listed", RoundSpec(workers=1, max_pairs=10, plain=True))
+    client.publish(plain, "w0", {7: 0.5, "-1": 2.0})
+    assert client.pairs(client.wait(plain), float, key_type=int) == {7: 0.5, -1: 2.0}
+    assert list(client.pairs("listed", bytes, key_type=bytes)) == [b"-1", b"7"]
+    padded = client.start_round("padded", RoundSpec(workers=1, max_pairs=10, value_type=int, plain=True))
+    client.publish(padded, "w0", {"007": 1, "7": 2})
+    with pytest.raises(ValueError, match="not a valid int; list it with key_type=bytes"):
+        client.pairs(client.wait(padded), key_type=int)
+
+    private = client.start_round("unlisted", RoundSpec(workers=1, max_pairs=10))
+    client.publish(private, "w0", {})
+    with pytest.raises(SilhouetteError, match="plain=True") as refused:
+        client.pairs(client.wait(private))
+    assert refused.value.reason == "ROUND_NOT_PLAIN"

@@ -123,3 +123,28 @@ async fn the_command_line_needs_the_upgrade_and_says_that_readers_see_all_keys()
     cluster.passed();
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_plain_round_is_listed_and_its_listing_publishes_the_same_pairs() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let (client, control) = (cluster.client()?, cluster.control());
+    let (uid, mut pairs) = published(&cluster, "original", &plain(1), 1).await?;
+    pairs.sort_unstable();
+    let listed = control.run(&["round", "pairs", "original"]).await?.stdout;
+    let copy = client.start_round("copy", &plain(1)).await?.uid;
+    control
+        .run_with_input(&["round", "publish", "copy", "--worker", "w0", "--from", "-"], &listed)
+        .await?
+        .succeeded()?;
+    for uid in [uid, client.wait(copy).await?.uid] {
+        let found = client.pairs(uid).await?;
+        ensure!(found.iter().eq(pairs.iter().map(|(key, value)| (&key[..], &value[..]))), "{listed}");
+    }
+
+    published(&cluster, "private", &RoundSpec::for_workers(1).max_pairs(1_000), 1).await?;
+    let refused = control.run(&["round", "pairs", "private"]).await?;
+    ensure!(refused.code == 1 && refused.stderr.contains("--plain"), "{refused:?}");
+    ensure!(refused.stderr.ends_with("[ROUND_NOT_PLAIN]\n"), "{refused:?}");
+    cluster.passed();
+    Ok(())
+}

@@ -17,6 +17,7 @@ mod a_plain_round_is_downloaded;
 mod a_reader_keeps_working;
 mod a_refused_round_gets_advice;
 mod a_replaced_leader_gives_no_final_answer;
+mod a_second_run_is_noticed;
 mod a_series_is_replaced_whole;
 mod a_servers_text_stays_text;
 mod a_signed_list_cannot_be_forged;

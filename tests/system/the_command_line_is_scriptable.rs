@@ -220,3 +220,28 @@ async fn members_are_added_and_removed_by_commands() -> Result<()> {
     cluster.passed();
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn several_rounds_are_deleted_at_once_unless_one_of_them_is_mistyped() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let control = cluster.control();
+    for id in ["a", "b", "c", "d", "kept"] {
+        control.run(&["round", "start", id, "--workers", "1", "--max-pairs", "10"]).await?.succeeded()?;
+    }
+    let mistyped = control.run(&["round", "delete", "a", "bb", "--yes"]).await?;
+    ensure!(mistyped.code == 1 && mistyped.stderr.contains("round bb not found"), "{mistyped:?}");
+    let unconfirmed = control.run(&["round", "delete", "a", "b"]).await?;
+    ensure!(unconfirmed.stderr.contains("deleting 2 rounds needs confirmation"), "{unconfirmed:?}");
+    let dry = control.run(&["round", "delete", "a", "b", "--dry-run"]).await?;
+    assert_eq!(dry.stdout, "round/a deleted (dry run)\nround/b deleted (dry run)\n");
+
+    assert_eq!(
+        control.run(&["round", "delete", "a", "b", "a", "--yes"]).await?.stdout,
+        "round/a deleted\nround/b deleted\n"
+    );
+    let documents = control.json(&["round", "delete", "c", "d", "--yes"]).await?;
+    ensure!(documents[0]["roundId"] == "c" && documents[1]["deleted"] == true, "{documents}");
+    assert_eq!(control.run(&["round", "list", "-o", "name"]).await?.stdout, "round/kept\n");
+    cluster.passed();
+    Ok(())
+}

@@ -1,5 +1,6 @@
 //! `round publish --from` and `round get --from` with files as editors, spreadsheets and broken pipes leave them.
 
+mod samples;
 mod sizes;
 
 use std::{

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Phase, RoundSpec};
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, needs, needs::Need, waiting::TIME_LIMIT};
+use silhouette_harness::{
+    cluster::Cluster, configuration::Configuration, needs, needs::Need, rounds::live_members, waiting::TIME_LIMIT,
+};
 use silhouette_tests::system::parties::wait_for_line;
 use tokio::{io::AsyncReadExt as _, time::timeout};
 
@@ -72,16 +74,39 @@ async fn round_wait_names_the_missing_workers_while_it_waits_and_when_it_times_o
     let named = client.start_round("named", &RoundSpec::for_named_workers(["north", "south", "west"])).await?.uid;
     let counted = client.start_round("counted", &RoundSpec::for_workers(3)).await?.uid;
     let mut waiting = control.spawn(&["round", "wait", "named"])?;
-    for (id, uid, missing) in [("named", named, ", and it is waiting for north, west;"), ("counted", counted, ";")] {
+    let mut counting = control.spawn(&["round", "wait", "counted"])?;
+    for (id, uid, missing) in
+        [("named", named, "north, west;"), ("counted", counted, "2 of 3 workers, as only south came;")]
+    {
         client.publish(uid, "south", [("b", "2")]).await?;
         let outcome = control.run(&["round", "wait", id, "--timeout", "2s"]).await?;
-        let state = format!("{id} is Open: 1 of 3 workers have published{missing}");
+        let state = format!("{id} is still waiting for {missing}");
         ensure!(outcome.code == 124 && outcome.stderr.contains(&state), "{outcome:?}");
     }
     client.publish(named, "north", [("a", "1")]).await?;
-    wait_for_line(&mut waiting, "2 of 3 workers have published, and it is waiting for west").await?;
+    wait_for_line(&mut waiting, "named is still waiting for west").await?;
+    wait_for_line(&mut counting, "counted is still waiting for 2 of 3 workers, as only south came").await?;
     client.publish(named, "west", [("c", "3")]).await?;
     ensure!(timeout(TIME_LIMIT, waiting.wait()).await??.success());
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_that_was_sealed_early_says_who_contributed_even_after_a_restart() -> Result<()> {
+    let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let (control, client) = (cluster.control(), cluster.client()?);
+    let uid = client.start_round("early", &RoundSpec::for_workers(3).max_pairs(1_000)).await?.uid;
+    client.publish(uid, "south", [("b", "2")]).await?;
+    client.publish(uid, "north", [("a", "1")]).await?;
+    client.seal_round(uid).await?;
+    let names: Vec<_> = client.wait(uid).and_download().await?.workers.into_iter().map(|each| each.worker).collect();
+    assert_eq!(names, ["north", "south"]);
+
+    cluster.node(0).wire()?.destroyed_by(&uid.to_string(), &live_members(&cluster).await?).await?;
+    cluster.restart_all().await?;
+    let outcome = control.run(&["round", "wait", "early"]).await?;
+    ensure!(outcome.stderr.contains("early was sealed early, with 2 of 3 workers (north, south)"), "{outcome:?}");
     cluster.passed();
     Ok(())
 }

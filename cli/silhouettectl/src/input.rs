@@ -4,6 +4,7 @@
 //! were skipped or corrected to read it.
 
 mod bare;
+mod columns;
 mod csv;
 mod download;
 mod error;
@@ -14,6 +15,8 @@ mod key_column;
 mod lines;
 mod parsing;
 mod problem;
+mod records;
+mod round_file;
 mod secret_url;
 mod source;
 mod titles;
@@ -26,6 +29,7 @@ pub(crate) use download::{Body, Download};
 pub(crate) use error::InputError;
 pub(crate) use format::Layout;
 pub(crate) use parsing::{KeysToFind, Publication};
+pub(crate) use round_file::RoundFile;
 pub(crate) use secret_url::Secrets;
 pub(crate) use source::Source;
 pub(crate) use whole::{Capacity, Destination, read_small_file};

@@ -226,6 +226,16 @@ impl<D: Serialize> View for Change<D> {
     }
 }
 
+impl<D: Serialize> View for Vec<Change<D>> {
+    fn table(&self, wide: bool) -> String {
+        self.iter().map(|change| change.table(wide)).collect()
+    }
+
+    fn names(&self) -> Option<Vec<String>> {
+        Some(self.iter().map(|change| change.name.clone()).collect())
+    }
+}
+
 /// The `--dry-run` flag of commands that change something.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct DryRun {

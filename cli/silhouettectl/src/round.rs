@@ -1,8 +1,10 @@
 //! `silhouettectl round`: commands for workers and clients.
 
+mod delete;
 mod describe;
 pub(crate) mod get;
 pub(crate) mod hashed_list;
+mod pairs;
 pub(crate) mod publish;
 pub(crate) mod start;
 pub(crate) mod view;
@@ -44,11 +46,13 @@ pub(crate) enum RoundCommand {
     /// List the rounds
     #[command(visible_alias = "ls")]
     List(List),
-    /// Delete a round in any phase and destroy its data
+    /// Delete rounds in any phase and destroy their data
     #[command(visible_alias = "rm")]
-    Delete(Delete),
+    Delete(delete::Delete),
     /// Look up values without revealing the keys
     Get(get::Get),
+    /// Print all pairs of a plain round
+    Pairs(pairs::Pairs),
 }
 
 impl RoundCommand {
@@ -64,6 +68,7 @@ impl RoundCommand {
             Self::List(command) => command.run(session).await,
             Self::Delete(command) => command.run(session).await,
             Self::Get(command) => command.run(session).await,
+            Self::Pairs(command) => command.run(session).await,
         }
     }
 }
@@ -150,51 +155,5 @@ impl Seal {
         }
         let round = client.seal_round(before.uid).await?;
         session.show_change(name(&round), "sealed", before.phase == Phase::Open, RoundDocument::from(&round))
-    }
-}
-
-/// The command's arguments.
-#[derive(Debug, Args)]
-#[command(before_help = "\
-Examples:
-  silhouettectl round delete levels-1
-  silhouettectl round delete levels-1 --yes
-  silhouettectl round delete levels-1 --dry-run")]
-pub(crate) struct Delete {
-    /// Id of the round; it cannot be reused for 24 hours
-    id: String,
-    #[command(flatten)]
-    dry: DryRun,
-}
-
-/// A deleted round, as a document.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DeletedDocument {
-    round_id: String,
-    round_uid: String,
-    deleted: bool,
-}
-
-impl Delete {
-    /// Deletes the round that currently has this id.
-    pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let client = session.client()?;
-        let round = client.get_round(self.id.as_str()).await?;
-        if let Some((list, parts)) = hashed_list::parts_with(&client, &round).await? {
-            let (id, parts) = (&round.id, parts.join(", "));
-            session
-                .terminal
-                .warn(&[format!("{id} is a part of the list {list}, so all its parts go with it: {parts}")]);
-        }
-        if self.dry.dry_run {
-            return session.show_dry_run(name(&round), "deleted", true, RoundDocument::from(&round));
-        }
-        let consequence = format!("it is {}, and its data will be destroyed permanently", round.phase);
-        session.confirm(&format!("deleting round {}", round.id), &consequence).await?;
-        client.delete_round(round.uid).await?;
-        let object = name(&round);
-        let document = DeletedDocument { round_id: round.id, round_uid: round.uid.to_string(), deleted: true };
-        session.show_change(object, "deleted", true, document)
     }
 }

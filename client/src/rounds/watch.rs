@@ -1,12 +1,6 @@
 //! Watches the changes of a round.
 
-use std::{
-    fmt,
-    future::{Future, IntoFuture},
-    pin::Pin,
-    sync::Arc,
-    time::Duration,
-};
+use std::{fmt, sync::Arc};
 
 use silhouette_proto::v1::{WatchRoundRequest, WatchRoundResponse};
 use tokio::{
@@ -17,10 +11,9 @@ use tonic::Streaming;
 
 use super::{Phase, Round};
 use crate::{
-    Agreement, Client, Error, RequestId, RoundUid,
+    Error, RequestId, RoundUid,
     network::{Call, Failure, Link, Network, RetryingCall, rounds},
-    request::{with_given_request_id, with_request_id},
-    retrieval::download_when_ready,
+    request::with_given_request_id,
 };
 
 /// A point in the history of a cluster; later changes have greater revisions.
@@ -197,103 +190,5 @@ impl Watch {
             return Ok(());
         };
         attempts.fail(&open.link.address, failure)
-    }
-}
-
-/// Waits until a round is Ready; made by [`Client::wait`](crate::Client::wait), started by `.await`.
-#[must_use = "it waits when it is awaited"]
-pub struct Wait<'a> {
-    client: Client,
-    downloads: bool,
-    watch: Watch,
-    time_limit: Option<Duration>,
-    observe: Box<dyn FnMut(&Round) + Send + 'a>,
-}
-
-impl<'a> Wait<'a> {
-    pub(crate) fn new(client: Client, round: RoundUid) -> Self {
-        Self {
-            watch: client.watch(round).without_workers(),
-            client,
-            downloads: false,
-            time_limit: None,
-            observe: Box::new(|_| ()),
-        }
-    }
-
-    /// Sets a timeout. Without it, the wait continues as long as the cluster can be reached.
-    pub fn timeout(mut self, time_limit: Duration) -> Self {
-        self.time_limit = Some(time_limit);
-        self
-    }
-
-    /// Says that the round will be [downloaded](crate::Mode::Download) next. If it becomes Ready within a moment, the call
-    /// that waits then also brings the encoding, and the lookups that follow need no call.
-    pub fn and_download(mut self) -> Self {
-        self.downloads = true;
-        self
-    }
-
-    /// Sets a callback that gets the round's current state, then each change.
-    pub fn on_change(mut self, observe: impl FnMut(&Round) + Send + 'a) -> Self {
-        self.watch.omit_workers = false;
-        self.observe = Box::new(observe);
-        self
-    }
-
-    /// Like [`on_change`](Self::on_change), but [without the names of workers](Watch::without_workers).
-    pub fn on_progress(mut self, observe: impl FnMut(&Round) + Send + 'a) -> Self {
-        self.watch.omit_workers = true;
-        self.observe = Box::new(observe);
-        self
-    }
-
-    async fn run(mut self) -> Result<Round, Error> {
-        let Some(time_limit) = self.time_limit else { return self.until_ready().await };
-        match timeout(time_limit, self.until_ready()).await {
-            Ok(round) => round,
-            Err(_) => Err(Error::timed_out("waiting for the round", time_limit)),
-        }
-    }
-
-    async fn until_ready(&mut self) -> Result<Round, Error> {
-        // A client that believes only a majority does not let one node say how much there is to download.
-        if self.downloads
-            && self.client.agreement() == Agreement::AnyNode
-            && let Some(round) = download_when_ready(&self.client.network, &self.client.cache, self.watch.round).await
-        {
-            (self.observe)(&round);
-            return Ok(round);
-        }
-        let mut name = None;
-        while let Some(change) = self.watch.next().await? {
-            (self.observe)(&change.round);
-            match change.round.phase {
-                _ if change.deleted => {}
-                Phase::Ready => return Ok(change.round),
-                Phase::Failed => {
-                    let why = change.round.failure.unwrap_or_else(|| "no reason given".to_owned());
-                    return Err(Error::RoundFailed { round: change.round.id, why, request: None });
-                }
-                Phase::Open | Phase::Sealed | Phase::Expired => {}
-            }
-            name = Some(change.round.id);
-        }
-        Err(Error::RoundGone { round: name.unwrap_or_default(), request: None })
-    }
-}
-
-impl<'a> IntoFuture for Wait<'a> {
-    type Output = Result<Round, Error>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'a>>;
-
-    fn into_future(self) -> Self::IntoFuture {
-        with_request_id(self.run())
-    }
-}
-
-impl fmt::Debug for Wait<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Wait").field("watch", &self.watch).field("timeout", &self.time_limit).finish_non_exhaustive()
     }
 }

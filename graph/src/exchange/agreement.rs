@@ -136,7 +136,7 @@ impl Offer {
 }
 
 /// The end of a name, since names of workers usually differ there.
-pub(super) fn shortened(name: &str) -> &str {
+fn shortened(name: &str) -> &str {
     &name[name.ceil_char_boundary(name.len().saturating_sub(NAME_BYTES))..]
 }
 

@@ -88,7 +88,7 @@ struct State {
     /// When the current algorithm began.
     begun: Instant,
     /// The names of all workers, if they were given or have been learnt.
-    names: Vec<String>,
+    names: Arc<[String]>,
     /// Whether each vertex is known to have one owner.
     has_owners: bool,
     /// Who they are, if the workers have agreed.
@@ -185,7 +185,7 @@ impl Run {
     pub fn join(client: &Client, run: impl Into<String>, worker: impl Into<String>, workers: u32) -> Self {
         let state = State {
             begun: Instant::now(),
-            names: Vec::new(),
+            names: Arc::default(),
             has_owners: false,
             owners: None,
             lookups: None,
@@ -218,7 +218,7 @@ impl Run {
     /// [deadline](Self::with_deadline) can name those that never came.
     pub fn join_named(client: &Client, run: impl Into<String>, worker: impl Into<String>, names: Vec<String>) -> Self {
         let joined = Self::join(client, run, worker, names.len() as u32);
-        joined.state.lock().names = names;
+        joined.state.lock().names = names.into();
         joined
     }
 

@@ -13,9 +13,13 @@ pub struct Columns {
     pub(super) value: Option<Column>,
 }
 
+/// A column of a table.
+#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Column {
+pub enum Column {
+    /// By its number, counting from 1.
     Number(NonZeroUsize),
+    /// By its name.
     Title(String),
 }
 
@@ -23,6 +27,12 @@ impl Columns {
     /// Whether a column of values is selected.
     pub fn has_value(&self) -> bool {
         self.value.is_some()
+    }
+
+    /// The columns of keys and of values.
+    #[doc(hidden)]
+    pub const fn key_and_value(&self) -> (&Column, Option<&Column>) {
+        (&self.key, self.value.as_ref())
     }
 }
 

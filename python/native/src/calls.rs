@@ -116,6 +116,19 @@ where
     start(py, async move { tokio::task::block_in_place(call) })
 }
 
+/// Logs with one of Python's loggers at once, whereas Python shows a warning only when the call has ended.
+pub(crate) fn log_warning(logger: &'static str, sentence: &str) {
+    let sentence = sentence.to_owned();
+    // Not on this thread, which other calls need: Python may be busy for long.
+    tokio::task::spawn_blocking(move || {
+        Python::try_attach(|py| {
+            let logger = py.import("logging").and_then(|logging| logging.call_method1("getLogger", (logger,)));
+            // A handler that fails must not end the call.
+            let _ = logger.and_then(|logger| logger.call_method1("warning", (sentence,)));
+        })
+    });
+}
+
 /// The threads that run this process's calls.
 fn runtime() -> PyResult<Handle> {
     static CURRENT: Mutex<Option<(u32, Runtime)>> = Mutex::new(None);

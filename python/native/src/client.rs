@@ -7,7 +7,7 @@ use pyo3::{exceptions::PyValueError, prelude::*};
 use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid, ValueType};
 
 use crate::{
-    calls::{Progress, Started, start},
+    calls::{Progress, Started, log_warning, start},
     errors::{list_flags_in_python, raise},
     rounds::{DataClass, Name, Spec, Timeout, seconds},
     series::{Series, parse_public_key},
@@ -150,7 +150,8 @@ impl Client {
         let client = self.connection()?;
         let timeout = timeout.map(|timeout| seconds("timeout", timeout)).transpose()?;
         start(py, async move {
-            let mut wait = client.wait(uid(&client, round).await?);
+            let wait = client.wait(uid(&client, round).await?);
+            let mut wait = wait.on_long_wait(|sentence| log_warning("silhouette_client", sentence));
             if let Some(timeout) = timeout {
                 wait = wait.timeout(timeout);
             }
@@ -163,7 +164,8 @@ impl Client {
         })
     }
 
-    #[pyo3(signature = (round, worker, pairs, value_type=None, progress=None))]
+    #[pyo3(signature = (round, worker, pairs, value_type=None, progress=None, compare=false))]
+    #[expect(clippy::too_many_arguments, reason = "Python gives them by name")]
     fn publish<'py>(
         &self,
         py: Python<'py>,
@@ -172,6 +174,7 @@ impl Client {
         pairs: &Bound<'py, PyAny>,
         #[pyo3(from_py_with = named_type)] value_type: Option<ValueType>,
         progress: Option<Py<Progress>>,
+        compare: bool,
     ) -> Started<'py> {
         let client = self.connection()?;
         let pairs = encode_pairs(pairs, value_type)?;
@@ -181,7 +184,25 @@ impl Client {
             if let Some(progress) = progress {
                 publish = publish.on_progress(move |now| progress.get().set(now.done, now.total));
             }
+            if compare {
+                publish = publish.compare();
+            }
             publish.await.map(DataClass)
+        })
+    }
+
+    fn pairs<'py>(
+        &self,
+        py: Python<'py>,
+        round: Name,
+        #[pyo3(from_py_with = named_type)] wanted: Option<ValueType>,
+    ) -> Started<'py> {
+        let client = self.connection()?;
+        start(py, async move {
+            let pairs = client.pairs(round.0).await?;
+            let (keys, found): (Vec<_>, _) =
+                pairs.iter().map(|(key, value)| (key.to_vec(), Some(value.to_vec()))).unzip();
+            Ok::<_, Error>((keys, Values { wanted, recorded: pairs.value_type(), default: None, found }))
         })
     }
 

@@ -47,15 +47,28 @@ class Connection:
         return result
 
     def _publish(
-        self, round: Round | str, worker: str, pairs: Pairs, value_type: type[Value] | None, progress: Progress | None
+        self,
+        round: Round | str,
+        worker: str,
+        pairs: Pairs,
+        value_type: type[Value] | None,
+        progress: Progress | None,
+        compare: bool,
     ) -> Future[Published]:
-        return self._native.publish(round, worker, _values.pairs(pairs), _values.value_type(value_type), progress)
+        kind = _values.value_type(value_type)
+        return self._native.publish(round, worker, _values.pairs(pairs), kind, progress, compare)
 
     def _publish_array(
-        self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, progress: Progress | None
+        self,
+        round: Round | str,
+        worker: str,
+        keys: npt.ArrayLike,
+        values: npt.ArrayLike,
+        progress: Progress | None,
+        compare: bool,
     ) -> Future[Published]:
         pairs, kind = _values.columns(keys, values)
-        return self._native.publish(round, worker, pairs, kind, progress)
+        return self._native.publish(round, worker, pairs, kind, progress, compare)
 
     def _get_many(
         self,

@@ -2,6 +2,7 @@
 
 import warnings
 from collections.abc import Hashable, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, get_args
 
 import numpy as np
@@ -13,6 +14,7 @@ Key: TypeAlias = str | bytes | int
 Value: TypeAlias = bytes | str | int | float
 
 ValueT = TypeVar("ValueT", bytes, str, int, float)
+ListedKeyT = TypeVar("ListedKeyT", str, bytes, int)
 KeyT = TypeVar("KeyT", covariant=True)
 ItemT = TypeVar("ItemT", covariant=True)
 
@@ -64,6 +66,25 @@ def number_type(dtype: np.dtype[Any]) -> TypeName:
 def pairs(given: Pairs) -> Iterable[tuple[Hashable, Any]]:
     """Returns the pairs of a dictionary or an iterable."""
     return given.items() if hasattr(given, "items") else given
+
+
+def dictionary(listed: tuple[list[bytes], tuple[list[Any], TypeName | None]], key_type: type[Key]) -> dict[Any, Any]:
+    """Returns the keys and values of a plain round as a dictionary whose keys have this type."""
+    keys, (values, _) = listed
+    if key_type not in (str, bytes, int):
+        raise TypeError(f"keys are listed as str, bytes or int, not {key_type!r}")
+    return {_listed_key(key, key_type): value for key, value in zip(keys, values, strict=True)}
+
+
+def _listed_key(key: bytes, kind: type[Key]) -> Key:
+    # Python's own errors would show the key.
+    with suppress(ValueError):
+        if kind is not int:
+            return key.decode() if kind is str else key
+        # `int` also accepts `007` and ` 7`, which are other keys than 7.
+        if b"%d" % int(key) == key:
+            return int(key)
+    raise ValueError(f"a key of the round is not a valid {kind.__name__}; list it with key_type=bytes")
 
 
 def refuse_table(keys: object) -> None:

@@ -10,7 +10,7 @@ import numpy.typing as npt
 from . import _values
 from ._connection import Connection, Mode
 from ._settings import ConnectionOptions
-from ._values import Array, Key, Pairs, Value, ValueT
+from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
 from .rounds import Published, Round, RoundSpec, warn_if_unchecked
 from .series import AsyncSeries, Omitted, PublicKeys, public_keys
 
@@ -59,16 +59,26 @@ class AsyncClient(Connection):
         return await asyncio.wrap_future(self._native.start_round(id, spec))
 
     async def publish(
-        self, round: Round | str, worker: str, pairs: Pairs, *, value_type: type[Value] | None = None
+        self,
+        round: Round | str,
+        worker: str,
+        pairs: Pairs,
+        *,
+        value_type: type[Value] | None = None,
+        compare: bool = False,
     ) -> Published:
         """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty."""
-        return warn_if_unchecked(await asyncio.wrap_future(self._publish(round, worker, pairs, value_type, None)))
+        call = self._publish(round, worker, pairs, value_type, None, compare)
+        published = await asyncio.wrap_future(call)
+        return self._with_warnings(published) if compare else warn_if_unchecked(published)
 
     async def publish_array(
-        self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike
+        self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, *, compare: bool = False
     ) -> Published:
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
-        return warn_if_unchecked(await asyncio.wrap_future(self._publish_array(round, worker, keys, values, None)))
+        call = self._publish_array(round, worker, keys, values, None, compare)
+        published = await asyncio.wrap_future(call)
+        return self._with_warnings(published) if compare else warn_if_unchecked(published)
 
     async def wait(self, round: Round | str) -> Round:
         """Waits until values can be looked up: all workers have published, and the round is encoded."""
@@ -127,6 +137,19 @@ class AsyncClient(Connection):
         """Looks up an array of keys, and returns an array of the same shape in which absent keys are masked."""
         call = self._get_array(round, keys, dtype, exactly, mode, None)
         return _values.masked(self._with_warnings(await asyncio.wrap_future(call)), keys, dtype)
+
+    @overload
+    async def pairs(self, round: Round | str, value_type: type[Value] | None = None) -> dict[str, Any]: ...
+    @overload
+    async def pairs(
+        self, round: Round | str, value_type: type[Value] | None = None, *, key_type: type[ListedKeyT]
+    ) -> dict[ListedKeyT, Any]: ...
+    async def pairs(
+        self, round: Round | str, value_type: type[Value] | None = None, *, key_type: type[Any] = str
+    ) -> dict[Any, Any]:
+        """Downloads all pairs of a round that was started with `plain=True`. Other rounds cannot be listed."""
+        listed = await asyncio.wrap_future(self._native.pairs(round, _values.value_type(value_type)))
+        return _values.dictionary(self._with_warnings(listed), key_type)
 
     async def get_round(self, round: Round | str) -> Round:
         """Returns the current state of a round."""

@@ -11,7 +11,7 @@ from ._connection import Connection, Mode
 from ._native import Progress
 from ._progress import result, result_shown
 from ._settings import ConnectionOptions
-from ._values import Array, Key, Pairs, Value, ValueT
+from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
 from .rounds import Published, Round, RoundSpec, warn_if_unchecked
 from .series import Omitted, PublicKeys, Series, public_keys
 
@@ -65,19 +65,29 @@ class Client(Connection):
         return result(self._native.start_round(id, spec))
 
     def publish(
-        self, round: Round | str, worker: str, pairs: Pairs, *, value_type: type[Value] | None = None
+        self,
+        round: Round | str,
+        worker: str,
+        pairs: Pairs,
+        *,
+        value_type: type[Value] | None = None,
+        compare: bool = False,
     ) -> Published:
         """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty.
 
         A worker publishes once per round. Repeating the call with the same pairs changes nothing, so a worker may crash
         and start over. Once the round is ready, the nodes can no longer compare the pairs, so a repeated call issues a
-        warning.
+        warning unless you pass `compare=True`.
 
         Args:
             round: The round, or its id.
             worker: The worker's name.
             pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples. A numeric value is stored in 8 bytes.
             value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
+            compare: Whether to compare a repeated publication with the ready round, by downloading it. A worker that
+                has merely restarted then gets no warning, and other values raise `RefusedError` with the reason
+                `PUBLICATION_DIFFERS`. A key that is left out this time is not noticed. You still get a warning if the
+                round allows conflicts or forbids downloads, or if the download fails or would exceed 128 MiB.
 
         >>> with connect() as client:
         ...     ranks = client.start_round("ranks-1", RoundSpec(workers=1, max_pairs=1000, fixed_value_bytes=8))
@@ -85,17 +95,24 @@ class Client(Connection):
         Published(pairs=100, already=False, unchecked=False)
         """
         progress = Progress()
-        call = self._publish(round, worker, pairs, value_type, progress)
-        return warn_if_unchecked(result_shown(call, progress, "publishing"))
+        call = self._publish(round, worker, pairs, value_type, progress, compare)
+        published = result_shown(call, progress, "publishing")
+        return self._with_warnings(published) if compare else warn_if_unchecked(published)
 
-    def publish_array(self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike) -> Published:
+    def publish_array(
+        self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, *, compare: bool = False
+    ) -> Published:
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
         progress = Progress()
-        call = self._publish_array(round, worker, keys, values, progress)
-        return warn_if_unchecked(result_shown(call, progress, "publishing"))
+        call = self._publish_array(round, worker, keys, values, progress, compare)
+        published = result_shown(call, progress, "publishing")
+        return self._with_warnings(published) if compare else warn_if_unchecked(published)
 
     def wait(self, round: Round | str, timeout: float | None = None) -> Round:
         """Waits until values can be looked up: all workers have published, and the round is encoded.
+
+        After ten seconds, and then at growing intervals, the logger `silhouette_client` names the missing workers. If
+        the round was sealed without some of them, `workers` of the result has those that published.
 
         Raises:
             RoundFailedError: The round will never be ready.
@@ -196,6 +213,31 @@ class Client(Connection):
         progress = Progress()
         call = self._get_array(round, keys, dtype, exactly, mode, progress)
         return _values.masked(self._with_warnings(result_shown(call, progress, "looking up")), keys, dtype)
+
+    @overload
+    def pairs(self, round: Round | str, value_type: type[Value] | None = None) -> dict[str, Any]: ...
+    @overload
+    def pairs(
+        self, round: Round | str, value_type: type[Value] | None = None, *, key_type: type[ListedKeyT]
+    ) -> dict[ListedKeyT, Any]: ...
+    def pairs(
+        self, round: Round | str, value_type: type[Value] | None = None, *, key_type: type[Any] = str
+    ) -> dict[Any, Any]:
+        """Downloads all pairs of a round that was started with `plain=True`. Other rounds cannot be listed.
+
+        Args:
+            round: The round, or its id.
+            value_type: The type of the values: `bytes`, `str`, `int` or `float`. Required unless the round records it.
+            key_type: The type of the keys: `str`, `bytes` or `int`.
+
+        >>> with connect() as client:
+        ...     words = client.start_round("words-1", RoundSpec(workers=1, max_pairs=1000, value_type=int, plain=True))
+        ...     published = client.publish(words, "worker-0", {"to": 2, "be": 2, "or": 1})
+        ...     client.pairs(client.wait(words))
+        {'be': 2, 'or': 1, 'to': 2}
+        """
+        listed = result(self._native.pairs(round, _values.value_type(value_type)))
+        return _values.dictionary(self._with_warnings(listed), key_type)
 
     def get_round(self, round: Round | str) -> Round:
         """Returns the current state of a round."""

@@ -142,7 +142,7 @@ class Round:
     """Number of workers that the round waits for."""
 
     workers: tuple[str, ...]
-    """The names of the workers that have published. The tuple is empty once the round is ready."""
+    """The names of the workers that have published. A ready round has them only if it was sealed without some."""
 
     failure: str | None
     """Why the round failed, or `None` if it has not failed."""
@@ -188,7 +188,7 @@ def warn_if_unchecked(published: Published) -> Published:
     if published.unchecked:
         message = (
             "this worker has already published to the round, which keeps those pairs and can no longer compare them; "
-            "to replace values, use a series"
+            "pass compare=True to tell a restart from a second run with other values"
         )
         warnings.warn(message, stacklevel=3)
     return published

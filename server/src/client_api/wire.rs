@@ -174,11 +174,15 @@ fn phase(phase: &Phase) -> v1::Phase {
     }
 }
 
+/// A Ready round lists its workers only if it was sealed without some, so that readers can find out whose pairs it has.
 fn lists_workers(round: &Round) -> bool {
-    !matches!(round.phase(), Phase::Ready(_) | Phase::Ended { .. })
+    match round.phase() {
+        Phase::Ready(_) => round.record.published.len() < round.spec().expected.workers() as usize,
+        phase => !matches!(phase, Phase::Ended { .. }),
+    }
 }
 
-/// Workers that have started or finished publishing, by name, until the round is Ready.
+/// Workers that have started or finished publishing, by name.
 fn workers(round: &Round) -> Vec<v1::WorkerStatus> {
     if !lists_workers(round) {
         return Vec::new();

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting::eventually};
+use silhouette_harness::{cluster::Cluster, configuration::Configuration};
 
 const PUBLISH: [&str; 5] = ["series", "publish", "blocklist", "--from", "-"];
 
@@ -82,13 +82,8 @@ async fn a_round_takes_bare_keys_and_warns_when_a_second_publication_is_ignored(
     control.run(&["round", "start", "keys", "--workers", "1", "--fixed-value-bytes", "0"]).await?.succeeded()?;
     control.run_with_input(&publish("keys"), "a.test\n").await?.succeeded()?;
     control.run(&["round", "wait", "keys"]).await?.succeeded()?;
-    // Until the pairs are destroyed, other content is refused.
-    let ignored = eventually("the pairs are destroyed", async || {
-        let outcome = control.run_with_input(&publish("keys"), "b.test\n").await?;
-        outcome.clone().succeeded().map(|()| outcome)
-    });
-    let ignored = ignored.await?;
-    ensure!(ignored.stderr.starts_with("warning: these pairs were ignored"), "{ignored:?}");
+    let refused = control.run_with_input(&publish("keys"), "b.test\n").await?;
+    ensure!(refused.code == 1 && refused.stderr.ends_with("[PUBLICATION_DIFFERS]\n"), "{refused:?}");
     let found = control.run(&["round", "get", "keys", "a.test", "b.test"]).await?;
     ensure!(found.stdout == "KEY      VALUE\na.test   present\nb.test   <none>\n", "{found:?}");
     cluster.passed();

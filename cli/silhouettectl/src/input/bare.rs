@@ -17,7 +17,7 @@ use crate::value_type::ValueType;
 
 /// Reads the keys of a text in the given or else the detected format; `None` if some key has a value.
 pub(super) fn keys(text: &str, format: Option<Format>, header: bool) -> Option<Result<Read<Vec<u8>>, LocatedProblem>> {
-    let looks_like_json = || text.trim_start().starts_with(['[', '{']) && jsonl::keys(text).is_ok();
+    let looks_like_json = || jsonl::begins(text) && jsonl::keys(text).is_ok();
     let read = match format {
         Some(Format::Csv) => Table::of(text).ok()?.has_one_column().then(|| csv::keys(text, header))?,
         Some(Format::Jsonl) => (!jsonl::has_values(text)).then(|| jsonl::keys(text))?,

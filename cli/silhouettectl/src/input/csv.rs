@@ -19,14 +19,17 @@ const VALUE: &str = "value";
 /// Equivalent titles in tables of other programs, mainly Gephi's tables of vertices.
 const OTHER_TITLES: [(&str, &str); 2] = [(KEY, "id"), (VALUE, "label")];
 /// How many lines are searched for titles: exports may have a few other lines above them.
-const TITLES_WITHIN: usize = 20;
+pub(super) const TITLES_WITHIN: usize = 20;
 /// A record appended to the table. If it is missing afterwards, an open quoted field has swallowed it.
 const END: &str = "\n\u{0}end";
+
+/// The warning about a table without titles that has more columns than keys and values need.
+const FIRST_OF_MANY: &str = "the keys are taken from the first of several columns; choose the column with --column";
 
 /// A table's records, except blank ones, each with the line that it begins in.
 #[derive(Debug)]
 pub(super) struct Table {
-    records: Vec<(usize, StringRecord)>,
+    pub(super) records: Vec<(usize, StringRecord)>,
     /// The separator between fields.
     pub(super) separator: u8,
 }
@@ -47,7 +50,13 @@ pub(super) fn pairs(text: &str, header: bool, kind: ValueType) -> Result<Read<Pa
 /// Reads keys: the column titled `key`, or else the first.
 pub(super) fn keys(text: &str, header: bool) -> Result<Read<Vec<u8>>, LocatedProblem> {
     let mut table = Table::of(text)?;
-    let (columns, warnings) = table.columns(header, false)?;
+    let records = table.records.len();
+    let (columns, mut warnings) = table.columns(header, false)?;
+    if let Some((line, first)) = table.records.first().filter(|_| table.records.len() == records)
+        && first.iter().skip(2).any(|field| !field.trim().is_empty())
+    {
+        warnings.push(Warning::new(*line, FIRST_OF_MANY));
+    }
     let key = |(line, record): &(usize, StringRecord)| Ok((*line, columns.key(record, *line)?));
     let items: Vec<_> = table.records.iter().map(key).collect::<Result<_, LocatedProblem>>()?;
     Ok(Read { warnings, ..items.into() })
@@ -96,6 +105,19 @@ impl Table {
             table.records.remove(0);
         }
         Ok(table)
+    }
+
+    /// Reads a table whose fields are separated by any number of spaces, and are not quoted.
+    pub(super) fn separated_by_spaces(text: &str) -> Self {
+        let record = |(number, line): (usize, &str)| (number, line.split_whitespace().collect::<StringRecord>());
+        let records = (1..).zip(silhouette_text::lines(text)).map(record);
+        Self { records: records.filter(|(_, record)| !record.is_empty()).collect(), separator: b' ' }
+    }
+
+    /// Whether all records have the same number of fields, and more than one.
+    pub(super) fn is_evenly_divided(&self) -> bool {
+        let width = self.records.first().map_or(0, |(_, record)| record.len());
+        width > 1 && self.records.iter().all(|(_, record)| record.len() == width)
     }
 
     /// How many records contain the separator.
@@ -200,7 +222,7 @@ impl Table {
     }
 
     /// Removes the spaces after separators if every separator is followed by one.
-    fn trim_after_separators(&mut self) {
+    pub(super) fn trim_after_separators(&mut self) {
         let mut later_fields =
             self.records.iter().flat_map(|(_, record)| record.iter().skip(1)).filter(|field| !field.is_empty());
         if later_fields.clone().next().is_some() && later_fields.all(|field| field.starts_with(' ')) {

@@ -88,4 +88,14 @@ impl InputError {
     pub(crate) fn is_about_a_value(&self) -> bool {
         matches!(self, Self::Malformed { problem, .. } if problem.is_about_a_value())
     }
+
+    /// Adds this advice if the error has none, and selecting columns may help.
+    pub(super) fn or_advice_on_columns(mut self, on_columns: &'static str) -> Self {
+        if let Self::Malformed { problem, advice: advice @ "", .. } = &mut self
+            && problem.is_about_columns()
+        {
+            *advice = on_columns;
+        }
+        self
+    }
 }

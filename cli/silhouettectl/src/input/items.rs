@@ -28,3 +28,15 @@ impl<T> Read<T> {
         Self { is_untitled_table: true, ..items.into() }
     }
 }
+
+impl Read<Pair> {
+    pub(super) fn without_values(self) -> Read<Vec<u8>> {
+        let Self { items, warnings, form, is_untitled_table } = self;
+        Read {
+            items: items.into_iter().map(|(line, (key, _))| (line, key)).collect(),
+            warnings,
+            form,
+            is_untitled_table,
+        }
+    }
+}

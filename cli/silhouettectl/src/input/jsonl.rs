@@ -28,6 +28,11 @@ struct Object<'a> {
     value: Option<&'a RawValue>,
 }
 
+/// Whether a text begins like a JSON object or array.
+pub(super) fn begins(text: &str) -> bool {
+    text.trim_start().starts_with(['[', '{'])
+}
+
 /// Reads pairs.
 pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
     let pair = |(line, element): (usize, &str)| {
@@ -80,7 +85,7 @@ pub(super) fn has_values(text: &str) -> bool {
 }
 
 /// The JSON values of a text, each as written, with the line that it begins in.
-fn elements(text: &str) -> Result<Vec<(usize, &str)>, LocatedProblem> {
+pub(super) fn elements(text: &str) -> Result<Vec<(usize, &str)>, LocatedProblem> {
     let of_lines = || lines(text).filter(|line| !line.trim().is_empty());
     let Some(first) = of_lines().next() else { return Ok(Vec::new()) };
     let elements: Vec<&RawValue> = if text.trim_start().starts_with('[') {
@@ -107,7 +112,7 @@ fn object<'a>(text: &str, element: &'a str) -> Result<Object<'a>, LocatedProblem
     })
 }
 
-fn key(text: &str, raw: &str) -> Result<Vec<u8>, LocatedProblem> {
+pub(super) fn key(text: &str, raw: &str) -> Result<Vec<u8>, LocatedProblem> {
     let key = match serde_json::from_str(raw) {
         Ok(Value::String(text)) => Some(text.into_bytes()),
         Ok(Value::Number(number)) if number.is_i64() || number.is_u64() => Some(raw.into()),
@@ -138,11 +143,11 @@ fn malformed(text: &str, part: &str, error: &serde_json::Error) -> LocatedProble
 }
 
 /// The offset of a part that was borrowed from a text.
-fn begin(text: &str, part: &str) -> usize {
+pub(super) fn begin(text: &str, part: &str) -> usize {
     part.as_ptr().addr().saturating_sub(text.as_ptr().addr())
 }
 
-fn place(text: &str, part: &str) -> Place {
+pub(super) fn place(text: &str, part: &str) -> Place {
     place_at(text, begin(text, part))
 }
 

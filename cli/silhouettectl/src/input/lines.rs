@@ -12,13 +12,17 @@ use super::{
     csv::Table,
     items::{Pair, Read},
     jsonl,
-    problem::{LocatedProblem, Place, Problem},
+    problem::{LocatedProblem, Place, Problem, Warning},
     titles::title_above,
 };
 use crate::value_type::{Notation as _, ValueType};
 
 /// The form of lines that have a word, spaces and a number.
 pub(super) const SEPARATED_BY_SPACES: &str = "separated by spaces";
+
+/// The warning about keys that look like pairs. They are not split, since a key may be `Surname, Given`.
+const WHOLE_LINES: &str = "each whole line is looked up as a key, although the lines seem to have several fields; choose \
+                           the keys with --column, as in --column 1, or give --format tsv if the lines are the keys";
 
 /// A line that is not blank.
 #[derive(Debug, Clone, Copy)]
@@ -45,6 +49,21 @@ pub(super) fn keys(text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, Located
         Ok((line.number, line.key(key, is_quoted)?))
     };
     Ok(lines.iter().map(key).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
+}
+
+/// Like [`keys`], but also reads what [`pairs`] detects as JSON, and warns if whole lines are probably not the keys.
+pub(super) fn keys_to_find(text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, LocatedProblem> {
+    if jsonl::begins(text)
+        && let Ok(read) = jsonl::keys(text)
+        && text.contains('"')
+    {
+        return Ok(read);
+    }
+    let mut read = keys(text, kind)?;
+    if !text.contains('\t') && has_values(text) {
+        read.warnings.extend(read.items.first().map(|(line, _)| Warning::new(*line, WHOLE_LINES)));
+    }
+    Ok(read)
 }
 
 /// Whether a line has something after a tab, or most lines look like pairs in another format.

@@ -28,7 +28,7 @@ pub(crate) struct Publication {
     pub(crate) has_bare_keys: bool,
     /// The number of pairs that were dropped because they repeat an earlier one.
     pub(crate) repeats: usize,
-    source_name: String,
+    pub(super) source_name: String,
     pub(super) lines: Vec<usize>,
     pub(super) form: Option<&'static str>,
 }
@@ -79,10 +79,20 @@ impl Source {
         kind: ValueType,
     ) -> Result<Publication, InputError> {
         let text = if layout.takes_any_bytes() { None } else { Some(self.text(content)?) };
-        let read_with = |layout: Layout| match &text {
+        let read = self.read_pairs_with(layout, kind, |layout| match &text {
             Some(text) => layout.pairs(self, text, kind),
             None => tsv::pairs(content, layout.header, kind).map(Read::of_untitled_table),
-        };
+        })?;
+        self.finish(read, content, text.as_deref())
+    }
+
+    /// Runs a parser, and points to `--header` if the first line seems to have column names.
+    pub(super) fn read_pairs_with(
+        &self,
+        layout: Layout,
+        kind: ValueType,
+        read_with: impl Fn(Layout) -> Result<Read<Pair>, LocatedProblem>,
+    ) -> Result<Read<Pair>, InputError> {
         let mut read = read_with(layout).map_err(|problem| {
             let header_helps =
                 !layout.header && read_with(Layout { header: true, ..layout }).is_ok_and(|read| !read.items.is_empty());
@@ -92,11 +102,16 @@ impl Source {
         if read.is_untitled_table && !layout.header {
             read.warnings.extend(titles::warning(&read.items, kind));
         }
-        self.finish(read, content, text.as_deref())
+        Ok(read)
     }
 
     /// Drops repeated pairs, and adds the warnings that apply to every format.
-    fn finish(&self, mut read: Read<Pair>, content: &[u8], text: Option<&str>) -> Result<Publication, InputError> {
+    pub(super) fn finish(
+        &self,
+        mut read: Read<Pair>,
+        content: &[u8],
+        text: Option<&str>,
+    ) -> Result<Publication, InputError> {
         let ends_cleanly = problem::ends_cleanly(text.map_or(content, str::as_bytes));
         let open_end = read.items.last().filter(|_| !ends_cleanly).map(|(line, _)| problem::cut_off_warning(*line));
         let repeats = drop_repeats(&mut read.items).map_err(|problem| self.malformed(problem))?;
@@ -119,15 +134,18 @@ impl Source {
 
     /// Finds the keys and ignores values.
     pub(crate) fn list(&self, content: &[u8], layout: Layout, kind: ValueType) -> Result<KeysToFind, InputError> {
-        let read = if layout.takes_any_bytes() {
-            tsv::keys(content, layout.header).map(Read::from)
-        } else {
-            layout.keys(self, &self.text(content)?, kind).map(|mut read| {
-                read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, key)| (*line, &key[..]))));
-                read
-            })
-        };
-        let read = read.map_err(|problem| self.malformed(problem))?;
+        if layout.takes_any_bytes() {
+            let items = tsv::keys(content, layout.header).map_err(|problem| self.malformed(problem))?;
+            let (lines, keys) = items.into_iter().unzip();
+            return Ok(KeysToFind { keys, lines, ..KeysToFind::default() });
+        }
+        self.finish_keys(layout.keys(self, &self.text(content)?, kind))
+    }
+
+    /// Adds the warnings that apply to keys in every format of text.
+    pub(super) fn finish_keys(&self, read: Result<Read<Vec<u8>>, LocatedProblem>) -> Result<KeysToFind, InputError> {
+        let mut read = read.map_err(|problem| self.malformed(problem))?;
+        read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, key)| (*line, &key[..]))));
         let (lines, keys) = read.items.into_iter().unzip();
         Ok(KeysToFind { keys, lines, warnings: self.sentences(read.warnings), ..KeysToFind::default() })
     }
@@ -185,8 +203,8 @@ impl Layout {
             Some(Format::Csv) => csv::keys(text, self.header),
             Some(Format::Jsonl) => jsonl::keys(text),
             _ if self.header && lines::has_titled_columns(text) => csv::keys(text, true),
-            _ if self.header => lines::keys(&lines::without_titles(text), kind),
-            Some(Format::Tsv) | None => lines::keys(text, kind),
+            _ if self.header => lines::keys_to_find(&lines::without_titles(text), kind),
+            Some(Format::Tsv) | None => lines::keys_to_find(text, kind),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use silhouette_client::lists::Column;
 use unicode_normalization::is_nfc;
 
 use crate::value_type::ValueError;
@@ -49,6 +50,9 @@ pub(crate) enum Problem {
     /// A column name is missing.
     #[error("no column is named {0:?}")]
     NoColumn(&'static str),
+    /// A column or field of `--column` is missing. The sentence names it.
+    #[error("{0}")]
+    NotSelectable(String),
     /// A line above the pairs is not a pair.
     #[error("this looks like a title with a blank line below; remove it, or name the columns `key` and `value`")]
     Title,
@@ -79,6 +83,26 @@ pub(crate) enum Problem {
     /// The value is not of the given type.
     #[error(transparent)]
     Value(#[from] ValueError),
+}
+
+impl Problem {
+    /// A table lacks this column.
+    pub(super) fn lacks(column: &Column) -> Self {
+        Self::NotSelectable(match column {
+            Column::Number(number) => format!("there is no column {number}"),
+            Column::Title(name) => format!("no column is named {name:?}"),
+        })
+    }
+
+    /// A JSON record lacks this field.
+    pub(super) fn lacks_field(column: &Column) -> Self {
+        Self::NotSelectable(match column {
+            Column::Number(number) => format!("this is not an array with an element {number}; select fields by name"),
+            Column::Title(name) => format!(
+                "this record has no field {name:?}; if the records are nested, extract them first, as with jq -c '.NAME[]'"
+            ),
+        })
+    }
 }
 
 /// A problem at its place.
@@ -164,6 +188,11 @@ impl fmt::Display for Place {
 impl LocatedProblem {
     pub(super) const fn is_about_a_value(&self) -> bool {
         matches!(self.problem, Problem::Value(_))
+    }
+
+    /// Whether the input has more or other fields than a key and a value.
+    pub(super) const fn is_about_columns(&self) -> bool {
+        matches!(self.problem, Problem::Fields { found: 3.., expected: 2 } | Problem::NoColumn(_) | Problem::NotAPair)
     }
 }
 

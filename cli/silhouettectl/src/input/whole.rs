@@ -11,7 +11,7 @@ use silhouette_client::{Limits, Reason, ValueType};
 use silhouette_text::{DecodeError, GZIP, SizeLimit};
 use tokio::task::spawn_blocking;
 
-use super::{download::DownloadError, error::InputError, format::Layout, source::Source};
+use super::{download::DownloadError, error::InputError, format::Layout, round_file::RoundFile, source::Source};
 use crate::failure::Failure;
 
 /// Parsing takes more than twice this many bytes of memory for each line, in addition to the line's text.
@@ -39,15 +39,15 @@ impl Size {
 
 /// Where pairs are published.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Destination {
-    Round,
+pub(crate) enum Destination<'a> {
+    Round(RoundFile<'a>),
     Series,
 }
 
-impl Destination {
+impl Destination<'_> {
     const fn advice(self) -> &'static str {
         match self {
-            Self::Round => {
+            Self::Round(_) => {
                 "divide the pairs among several rounds, or start a round with higher limits; to publish a long list of keys, \
                  use silhouettectl series publish --keys"
             }
@@ -87,7 +87,7 @@ impl Source {
         &self,
         downloaded: Option<Vec<u8>>,
         layout: Layout,
-        destination: Destination,
+        destination: Destination<'_>,
         capacity: impl Future<Output = Result<Capacity, Failure>>,
     ) -> Result<Vec<u8>, Failure> {
         let reader = Reader::open(self, downloaded, layout, destination.advice()).await?;
@@ -108,16 +108,20 @@ impl Source {
         &self,
         content: &[u8],
         layout: Layout,
-        destination: Destination,
+        destination: Destination<'_>,
         capacity: &Capacity,
     ) -> Result<(), Failure> {
         let whole_lines = &content[..content.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1)];
+        let read = match destination {
+            Destination::Round(file) => file.publication_or_keys(whole_lines, capacity.value_type),
+            Destination::Series => self.publication_or_keys(whole_lines, layout, capacity.value_type),
+        };
         // An error may come from the cut, as in a JSON array.
-        let Ok(publication) = self.publication_or_keys(whole_lines, layout, capacity.value_type) else { return Ok(()) };
+        let Ok(publication) = read else { return Ok(()) };
         let bytes: usize = publication.pairs.iter().map(|(key, value)| key.len() + value.len()).sum();
         let most = capacity.size();
         let (limit, reason) = if publication.pairs.len() as u64 > most.lines {
-            let is_round = matches!(destination, Destination::Round);
+            let is_round = matches!(destination, Destination::Round(_));
             let reason = if is_round { Reason::TooManyPairs } else { Reason::RoundTooLarge };
             (format!("{} pairs (max_pairs)", most.lines), reason)
         } else if bytes as u64 > most.bytes {

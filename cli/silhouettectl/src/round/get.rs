@@ -3,12 +3,12 @@
 mod entries;
 
 use clap::Args;
-use silhouette_client::{Mode, ValueLength};
+use silhouette_client::{Mode, ValueLength, lists::Columns};
 
 pub(crate) use self::entries::{Entries, compare};
 use crate::{
     failure::{Exit, Failure},
-    input::{KeysToFind, Layout, Source},
+    input::{KeysToFind, Layout, RoundFile, Source},
     session::Session,
     terminal::Bar,
     value_type::{Notation as _, ValueType, choose_type, type_flag},
@@ -20,6 +20,7 @@ use crate::{
 Examples:
   silhouettectl round get levels-1 vertex-17 vertex-18
   silhouettectl round get levels-1 --from neighbours.txt -o json
+  silhouettectl round get levels-1 --from people.csv --column name
   silhouettectl round get levels-1 vertex-17 --value-type f64
   silhouettectl round get levels-1 vertex-17 --expect 3 && echo as published
   silhouettectl round get levels-1 vertex-17 --mode pir
@@ -30,6 +31,9 @@ pub(crate) struct Get {
     id: String,
     #[command(flatten)]
     reading: Reading,
+    /// Column of the table in --from, or field of its JSON records, that has the keys: by name, or by number from 1
+    #[arg(long, value_name = "COLUMN", requires = "from")]
+    column: Option<Columns>,
 }
 
 /// What to look up, and how. `series get` has these arguments too.
@@ -84,12 +88,12 @@ impl Get {
         let reading = &self.reading;
         let content = reading.read_file(session).await?;
         // Mistakes are reported without waiting for a node.
-        reading.keys_in(&content, reading.value_type.unwrap_or_default())?;
+        self.keys_in(&content, reading.value_type.unwrap_or_default())?;
         let client = session.reader()?;
         let shape = client.shape(self.id.as_str()).await?;
         let value_type = choose_type(reading.value_type, shape.value_type())?;
         let expected = reading.expected(value_type)?;
-        let listed = reading.keys_in(&content, value_type)?;
+        let listed = self.keys_in(&content, value_type)?;
         session.terminal.warn(&listed.warnings);
         let keys = reading.keys_before(listed.keys);
         let mut lookups = client.get_many(shape.uid(), keys.clone()).mode(reading.mode.into());
@@ -104,6 +108,13 @@ impl Get {
         // The values are shown in any case, so that users can see an unexpected one.
         session.show(&Entries::new(keys, values, value_type, has_no_values(shape.value_length()))?)?;
         compared.map(|()| Exit::Done)
+    }
+
+    /// Finds the keys in the content of `--from`.
+    fn keys_in(&self, content: &[u8], value_type: ValueType) -> Result<KeysToFind, Failure> {
+        let Some(source) = &self.reading.from else { return Ok(KeysToFind::default()) };
+        Ok(RoundFile { source, layout: self.reading.layout, columns: self.column.as_ref() }
+            .keys(content, value_type)?)
     }
 }
 
@@ -125,12 +136,6 @@ impl Reading {
     pub(crate) fn expected(&self, value_type: ValueType) -> Result<Option<Vec<u8>>, Failure> {
         let expected = self.expect.as_ref().map(|text| value_type.parse(text.as_bytes())).transpose();
         expected.map_err(|error| Failure::Usage(format!("--expect: {error}; see --value-type")))
-    }
-
-    /// Finds the keys in the content of `--from`.
-    fn keys_in(&self, content: &[u8], value_type: ValueType) -> Result<KeysToFind, Failure> {
-        let listed = self.from.as_ref().map(|source| source.list(content, self.layout, value_type));
-        Ok(listed.transpose()?.unwrap_or_default())
     }
 
     /// The keys on the command line, followed by those of `--from`.

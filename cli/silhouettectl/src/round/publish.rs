@@ -2,12 +2,12 @@
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Client, Error, Phase, Reason, Round, ValueLength, Workers};
+use silhouette_client::{Client, Error, Phase, Reason, Round, ValueLength, Workers, lists::Columns};
 
 use super::view::{name, value_length};
 use crate::{
     failure::{Exit, Failure},
-    input::{Capacity, Destination, Layout, Publication, Source},
+    input::{Capacity, Destination, Layout, Publication, RoundFile, Source},
     output::DryRun,
     session::Session,
     terminal::Bar,
@@ -25,15 +25,14 @@ Examples:
   silhouettectl round publish levels-1 --worker w1 --from /dev/null
   silhouettectl round publish levels-1 --worker w2 --from levels.csv \\
     --value-type f64
-  jq -c '{key: .vertex, value: .level}' levels.json | \\
-    silhouettectl round publish levels-1 --worker w3 --from - --format jsonl \\
-      --value-type f64
+  silhouettectl round publish levels-1 --worker w3 --from levels.json \\
+    --column vertex,level --value-type f64
   silhouettectl round publish levels-1 --worker w4 --from - \\
     --pairs 250 <levels.tsv")]
 pub(crate) struct Publish {
     /// Id of the round
     id: String,
-    /// Name of the worker. Each worker publishes once per round; repeating the same content changes nothing
+    /// Name of the worker. Each worker publishes once per round; repeating the same content changes nothing, and other content is an error
     #[arg(long, value_name = "NAME")]
     worker: String,
     /// File with the keys and values; `-` reads standard input
@@ -41,6 +40,9 @@ pub(crate) struct Publish {
     from: Source,
     #[command(flatten)]
     format: PairFormat,
+    /// Columns of a table, or fields of JSON records, that have the keys and the values: by name, or by number from 1
+    #[arg(long, value_name = "KEY[,VALUE]")]
+    column: Option<Columns>,
     /// Type of the values: how their text is converted to bytes [default: the round's type, or else text]
     #[arg(long, value_name = "TYPE", value_parser = type_flag())]
     value_type: Option<ValueType>,
@@ -89,12 +91,13 @@ struct PublicationDocument {
 impl Publish {
     /// Publishes the pairs. An upload that an election interrupts is resumed, not restarted.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let (from, layout) = (&self.from, &self.format.layout);
+        let (from, layout) = (&self.from, self.format.layout);
+        let file = RoundFile { source: from, layout, columns: self.column.as_ref() };
         self.format.check_flags(from)?;
-        let content = from.read_pairs(None, *layout, Destination::Round, self.capacity(session)).await?;
+        let content = from.read_pairs(None, layout, Destination::Round(file), self.capacity(session)).await?;
         // Mistakes are reported without waiting for a node, unless the round's type may make them valid.
         let assumed = self.value_type.unwrap_or_default();
-        let attempt = match from.publication_or_keys(&content, *layout, assumed) {
+        let attempt = match file.publication_or_keys(&content, assumed) {
             Err(error) if self.value_type.is_some() || !error.is_about_a_value() => return Err(error.into()),
             attempt => attempt,
         };
@@ -103,12 +106,18 @@ impl Publish {
         let value_type = choose_type(self.value_type, round.spec.value_type)?;
         let takes_bare_keys = matches!(round.spec.value_length, ValueLength::Exactly(0) | ValueLength::UpTo(0));
         let has_bare_keys = attempt.as_ref().is_ok_and(|publication| publication.has_bare_keys);
+        if has_bare_keys && !takes_bare_keys && self.column.is_some() {
+            return Err(Failure::Usage(format!(
+                "round {} has values; select them too, with --column KEY,VALUE",
+                round.id
+            )));
+        }
         let is_read_right = if has_bare_keys { takes_bare_keys } else { value_type == assumed };
         let mut publication = if is_read_right {
             attempt?
         } else {
             drop(attempt);
-            from.publication(&content, *layout, value_type)?
+            file.publication(&content, value_type)?
         };
         drop(content);
         session.terminal.warn(&publication.warnings);
@@ -125,20 +134,14 @@ impl Publish {
         let key_lengths: Vec<_> = publication.pairs.iter().map(|(key, _)| key.len()).collect();
         let bar = Bar::of_bytes(session.terminal, "publishing");
         let publish = client.publish(round.uid, self.worker.as_str(), std::mem::take(&mut publication.pairs));
-        let published = publish.on_progress(|progress| bar.advance(progress)).await;
+        let published = publish.compare().on_progress(|progress| bar.advance(progress)).await;
         drop(bar);
         // The server names a pair by its place in a chunk; users need the line in their file.
         let published = published.map_err(|error| {
             let invalid_pairs = refused_key_limit(&error).and_then(|limit| long_key(&publication, &key_lengths, limit));
             invalid_pairs.map_or(Failure::Call(error), Failure::InvalidPairs)
         })?;
-        if published.unchecked {
-            session.terminal.warn(&[format!(
-                "these pairs were ignored: {} has already published to round {}, and the content cannot be compared, as \
-                 its pairs are destroyed; to replace values, see silhouettectl series publish",
-                self.worker, round.id
-            )]);
-        }
+        session.terminal.warn(&client.take_warnings());
         let document = PublicationDocument {
             unchecked: published.unchecked,
             ..self.document(&round, published.pairs, published.already)

@@ -12,7 +12,7 @@ use silhouette_graph::{
 
 use super::{ExactEpsilon, Groups, Ledger, Numbers, Partition};
 use crate::{
-    calls::{Progress, Started, start},
+    calls::{Progress, Started, log_warning, start},
     client::Client,
     errors::raise,
     rounds::{ExpectedWorkers, seconds},
@@ -67,20 +67,6 @@ fn outdated(release: &Release) -> Option<String> {
     })
 }
 
-/// Logs at once, unlike warnings, which Python shows when the call has ended.
-fn log_long_wait(sentence: &str) {
-    let sentence = sentence.to_owned();
-    // Not on this thread, which other calls need: Python may be busy for long.
-    tokio::task::spawn_blocking(move || {
-        Python::try_attach(|py| {
-            let logger =
-                py.import("logging").and_then(|logging| logging.call_method1("getLogger", ("silhouette_graph",)));
-            // A handler that fails must not end the run.
-            let _ = logger.and_then(|logger| logger.call_method1("warning", (sentence,)));
-        })
-    });
-}
-
 fn signed(values: Vec<u64>) -> Numbers {
     Numbers::Signed(values.into_iter().map(u64::cast_signed).collect())
 }
@@ -127,7 +113,10 @@ impl Run {
             collected.lock().extend((*warning != Warning::VerticesNotDeclared).then(|| warning.to_string()));
         });
         let run = run.on_progress(move |now| progress.get().set(now.published.into(), now.workers.into()));
-        Ok(Self { exchange: AnyExchange::Cluster(run.on_long_wait(log_long_wait)), warnings })
+        Ok(Self {
+            exchange: AnyExchange::Cluster(run.on_long_wait(|sentence| log_warning("silhouette_graph", sentence))),
+            warnings,
+        })
     }
 
     /// A run in memory, of one worker that has the whole graph.

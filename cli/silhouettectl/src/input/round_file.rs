@@ -1,0 +1,112 @@
+//! Reads the files of `round publish` and `round get`. Unlike those of a series, they may be a JSON dictionary, and
+//! `--column` selects from them without regard to any kind of key.
+
+use silhouette_client::lists::Columns;
+
+use super::{
+    columns,
+    error::InputError,
+    format::{Format, Layout},
+    items::Read,
+    parsing::{KeysToFind, Publication},
+    problem::Warning,
+    records::{self, Fields},
+    source::Source,
+};
+use crate::value_type::ValueType;
+
+const ROW_NUMBERS: &str = "the keys are taken from a column without a name, which may hold row numbers; choose the \
+                           column with --column";
+
+/// A file, with the flags that say how to read it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RoundFile<'a> {
+    pub(crate) source: &'a Source,
+    pub(crate) layout: Layout,
+    pub(crate) columns: Option<&'a Columns>,
+}
+
+impl RoundFile<'_> {
+    /// Like [`Self::publication`], but also accepts input in which no key has a value.
+    pub(crate) fn publication_or_keys(self, content: &[u8], kind: ValueType) -> Result<Publication, InputError> {
+        self.publication_with(Source::publication_or_keys, content, kind)
+    }
+
+    /// Finds the pairs in the file's content.
+    pub(crate) fn publication(self, content: &[u8], kind: ValueType) -> Result<Publication, InputError> {
+        self.publication_with(Source::publication, content, kind)
+    }
+
+    fn publication_with(
+        self,
+        read_whole_lines: fn(&Source, &[u8], Layout, ValueType) -> Result<Publication, InputError>,
+        content: &[u8],
+        kind: ValueType,
+    ) -> Result<Publication, InputError> {
+        let Self { source, layout, columns } = self;
+        if layout.takes_any_bytes() && columns.is_none() {
+            return read_whole_lines(source, content, layout, kind);
+        }
+        let text = source.text(content)?;
+        let read = match (columns, self.dictionary(&text)) {
+            (Some(columns), _) => source.read_pairs_with(layout, kind, |layout| {
+                columns::pairs(&text, self.format(), layout.header, columns, kind)
+            })?,
+            (None, Some(fields)) => {
+                records::dictionary(&text, fields, kind).map_err(|problem| source.malformed(problem))?
+            }
+            (None, None) => {
+                let mut publication = read_whole_lines(source, content, layout, kind)
+                    .map_err(|error| error.or_advice_on_columns("; choose the columns with --column KEY,VALUE"))?;
+                let warning = self.row_numbers(&text, publication.pairs.iter().map(|(key, _)| key));
+                publication.warnings.extend(warning);
+                return Ok(publication);
+            }
+        };
+        let has_bare_keys = columns.is_some_and(|columns| !columns.has_value());
+        Ok(Publication { has_bare_keys, ..source.finish(read, content, Some(&text))? })
+    }
+
+    /// Finds the keys in the file's content, and ignores values.
+    pub(crate) fn keys(self, content: &[u8], kind: ValueType) -> Result<KeysToFind, InputError> {
+        let Self { source, layout, columns } = self;
+        if layout.takes_any_bytes() && columns.is_none() {
+            return source.list(content, layout, kind);
+        }
+        let text = source.text(content)?;
+        let read = match (columns, self.dictionary(&text)) {
+            (Some(columns), _) => columns::keys(&text, self.format(), layout.header, columns),
+            (None, Some(fields)) => records::dictionary(&text, fields, ValueType::Json).map(Read::without_values),
+            (None, None) => {
+                let mut found = source
+                    .list(content, layout, kind)
+                    .map_err(|error| error.or_advice_on_columns("; choose the column of the keys with --column"))?;
+                found.warnings.extend(self.row_numbers(&text, found.keys.iter()));
+                return Ok(found);
+            }
+        };
+        source.finish_keys(read)
+    }
+
+    fn format(self) -> Option<Format> {
+        self.layout.format.or_else(|| self.source.format())
+    }
+
+    /// The entries, if the text is one JSON object, and that is not a pair.
+    fn dictionary(self, text: &str) -> Option<Fields<'_>> {
+        let may_be_json = self.columns.is_none() && matches!(self.format(), None | Some(Format::Jsonl));
+        may_be_json.then(|| Fields::of(text))?.filter(|fields| !fields.is_meant_as_pair())
+    }
+
+    /// A warning if the keys may be the index that pandas or R has saved in front of the columns.
+    fn row_numbers<'k>(self, text: &str, mut keys: impl ExactSizeIterator<Item = &'k Vec<u8>>) -> Option<String> {
+        let (line, titles) = (1..).zip(silhouette_text::lines(text)).find(|(_, line)| !line.trim().is_empty())?;
+        let lacks_first_title = titles.trim_start_matches("\"\"").starts_with([',', ';', '\t']);
+        let is_doubtful = self.layout.header && lacks_first_title && keys.len() > 0;
+        (is_doubtful && keys.all(|key| key.iter().all(u8::is_ascii_digit)))
+            .then(|| format!("{}, {}", self.source, Warning::new(line, ROW_NUMBERS)))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,214 @@
+//! Waits until a round is Ready, and says which workers are late.
+
+use std::{
+    convert::Infallible,
+    fmt,
+    future::{Future, IntoFuture},
+    pin::Pin,
+    sync::Arc,
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use silhouette_text::printable;
+use tokio::{
+    select,
+    time::{Instant, sleep, timeout},
+};
+
+use super::{Phase, Round};
+use crate::{Agreement, Client, Error, RoundUid, request::with_request_id, retrieval::download_when_ready};
+
+/// The first and the longest pause between two reminders. A log should show a late worker soon, but stay short if the
+/// wait takes a week.
+const PAUSES: [Duration; 2] = [Duration::from_secs(10), Duration::from_hours(1)];
+
+/// Waits until a round is Ready; made by [`Client::wait`](crate::Client::wait), started by `.await`.
+#[must_use = "it waits when it is awaited"]
+pub struct Wait<'a> {
+    status: Status,
+    downloads: bool,
+    observes_workers: bool,
+    time_limit: Option<Duration>,
+    observe: Box<dyn FnMut(&Round) + Send + 'a>,
+    remind: Box<dyn FnMut(&str) + Send + 'a>,
+}
+
+/// What is known about the round that is waited for.
+struct Status {
+    client: Client,
+    uid: RoundUid,
+    /// The names of all workers, if the caller knows them.
+    names: Arc<[String]>,
+    latest: Mutex<Option<Round>>,
+}
+
+impl<'a> Wait<'a> {
+    pub(crate) fn new(client: &Client, uid: RoundUid) -> Self {
+        Self {
+            status: Status { client: client.listing_only(None), uid, names: Arc::default(), latest: Mutex::default() },
+            downloads: false,
+            observes_workers: false,
+            time_limit: None,
+            observe: Box::new(|_| ()),
+            remind: Box::new(|sentence| tracing::warn!("{sentence}")),
+        }
+    }
+
+    /// Sets a timeout. Without it, the wait continues as long as the cluster can be reached. The error names the missing
+    /// workers, which may take one more call, of at most the [connect timeout](crate::ClientBuilder::connect_timeout).
+    pub fn timeout(mut self, time_limit: Duration) -> Self {
+        self.time_limit = Some(time_limit);
+        self
+    }
+
+    /// Says that the round will be [downloaded](crate::Mode::Download) next. If it becomes Ready within a moment, the call
+    /// that waits then also brings the encoding, and the lookups that follow need no call.
+    pub fn and_download(mut self) -> Self {
+        self.downloads = true;
+        self
+    }
+
+    /// Gives the names of all workers of a round that only counts them, so that messages can
+    /// [name the missing ones](Round::describe_missing_workers).
+    pub fn expecting(mut self, names: impl Into<Arc<[String]>>) -> Self {
+        self.status.names = names.into();
+        self
+    }
+
+    /// Sets a callback that gets the round's current state, then each change.
+    pub fn on_change(mut self, observe: impl FnMut(&Round) + Send + 'a) -> Self {
+        self.observes_workers = true;
+        self.observe = Box::new(observe);
+        self
+    }
+
+    /// Like [`on_change`](Self::on_change), but [without the names of workers](crate::Watch::without_workers).
+    pub fn on_progress(mut self, observe: impl FnMut(&Round) + Send + 'a) -> Self {
+        self.observes_workers = false;
+        self.observe = Box::new(observe);
+        self
+    }
+
+    /// Sets a callback that gets a sentence about the missing workers after ten seconds, and then at growing intervals of
+    /// up to an hour. Without a callback, these sentences are logged as warnings with `tracing`.
+    pub fn on_long_wait(mut self, remind: impl FnMut(&str) + Send + 'a) -> Self {
+        self.remind = Box::new(remind);
+        self
+    }
+
+    async fn run(self) -> Result<Round, Error> {
+        let Self { status, downloads, observes_workers, time_limit, mut observe, mut remind } = self;
+        let waiting = async {
+            select! {
+                biased;
+                ready = status.until_ready(downloads, observes_workers, &mut observe) => ready,
+                // On the heap, since every wait would otherwise grow by a call that is rarely made.
+                never = Box::pin(status.keep_reminding(&mut remind)) => match never {},
+            }
+        };
+        let ready = match time_limit {
+            Some(after) => match timeout(after, waiting).await {
+                Ok(ready) => ready?,
+                Err(_) => return Err(Box::pin(status.timed_out(after)).await),
+            },
+            None => waiting.await?,
+        };
+        // If the round was sealed early, the caller needs to know whose pairs it has.
+        Ok(Box::pin(status.with_workers(ready)).await)
+    }
+}
+
+impl Status {
+    async fn until_ready(
+        &self,
+        downloads: bool,
+        observes_workers: bool,
+        observe: &mut (dyn FnMut(&Round) + Send),
+    ) -> Result<Round, Error> {
+        let client = &self.client;
+        // A client that believes only a majority does not let one node say how much there is to download.
+        if downloads
+            && client.agreement() == Agreement::AnyNode
+            && let Some(round) = download_when_ready(&client.network, &client.cache, self.uid).await
+        {
+            observe(&round);
+            return Ok(round);
+        }
+        let mut watch =
+            if observes_workers { client.watch(self.uid) } else { client.watch(self.uid).without_workers() };
+        while let Some(change) = watch.next().await? {
+            observe(&change.round);
+            match change.round.phase {
+                _ if change.deleted => {}
+                Phase::Ready => return Ok(change.round),
+                Phase::Failed => {
+                    let why = change.round.failure.unwrap_or_else(|| "no reason given".to_owned());
+                    return Err(Error::RoundFailed { round: change.round.id, why, request: None });
+                }
+                Phase::Open | Phase::Sealed | Phase::Expired => {}
+            }
+            *self.latest.lock() = Some(change.round);
+        }
+        let round = self.latest.lock().take().map(|round| round.id).unwrap_or_default();
+        Err(Error::RoundGone { round, request: None })
+    }
+
+    /// Only the clock and the round's public state decide when this asks a node, so it reveals nothing about the caller.
+    async fn keep_reminding(&self, remind: &mut (dyn FnMut(&str) + Send)) -> Infallible {
+        let (began, [mut pause, longest]) = (Instant::now(), PAUSES);
+        loop {
+            sleep(pause).await;
+            let waited = humantime::format_duration(Duration::from_secs(began.elapsed().as_secs()));
+            if let Some(sentence) = self.describe_late_workers().await {
+                remind(&printable(&format!("after {waited}, {sentence}")));
+            }
+            pause = longest.min(pause * 6);
+        }
+    }
+
+    async fn timed_out(&self, after: Duration) -> Error {
+        let cause = self.describe_late_workers().await.or_else(|| {
+            let latest = self.latest.lock();
+            latest.as_ref().map(|round| format!("the nodes are still encoding {}", round.id))
+        });
+        Error::TimedOut { what: "waiting for the round", after, cause, request: None }
+    }
+
+    /// A sentence about the missing workers; `None` unless the round is known to be Open.
+    async fn describe_late_workers(&self) -> Option<String> {
+        let open = self.latest.lock().clone().filter(|round| round.phase == Phase::Open)?;
+        let round = self.with_workers(open).await;
+        Some(format!("{} is still waiting for {}", round.id, round.describe_missing_workers(&self.names)?))
+    }
+
+    /// Adds the names to a round that lacks some of its workers, if a node gives them promptly.
+    async fn with_workers(&self, round: Round) -> Round {
+        if round.workers_published >= round.workers_expected || !round.workers.is_empty() {
+            return round;
+        }
+        let time_limit = self.client.network.settings().connect_timeout;
+        match timeout(time_limit, self.client.get_round(self.uid)).await {
+            Ok(Ok(named)) if named.phase == round.phase => named,
+            _ => round,
+        }
+    }
+}
+
+impl<'a> IntoFuture for Wait<'a> {
+    type Output = Result<Round, Error>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'a>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        with_request_id(self.run())
+    }
+}
+
+impl fmt::Debug for Wait<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Wait")
+            .field("round", &self.status.uid)
+            .field("timeout", &self.time_limit)
+            .finish_non_exhaustive()
+    }
+}

@@ -33,6 +33,7 @@ kind-image: kind-programs kind-up debug-image platform-servers \
 	$(if $(TESTS),released-programs operator-of-$(V0_3_COMMIT) platform-definitions traefik helm-3)
 	@tools/get-programs.sh "$(SILHOUETTE_KIND)/bin" helm
 	kind/enter.sh kind load docker-image silhouette:$(VERSION)
+	kind/worker-image.sh --build-arg PROFILE=dev
 
 kind-programs: programs
 	$(TEST) --test kind --no-run

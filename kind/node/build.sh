@@ -12,7 +12,7 @@ eval "$(./engine.sh env)"
 container=silhouette-node-build
 version=$(reported_version "$node_programs/kubeadm")
 
-root=silhouette-node-root:$({ cat node/root.sh; echo "$KIND_VERSION $CONTAINERD_VERSION"; } | checksum)
+root=silhouette-node-root:$({ cat node/debian.sh node/root.sh; echo "$KIND_VERSION $CONTAINERD_VERSION"; } | checksum)
 docker image inspect "$root" >/dev/null 2>&1 || node/root.sh "$root"
 
 docker rm -f "$container" >/dev/null 2>&1 || true

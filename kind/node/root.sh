@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes an image of a Debian that is set up as kind's own base image is: root.sh IMAGE.
 #
-# It is Debian 12, since no later systemd boots on a machine with only version 1 of control groups. Downloads are cached.
+# It is Debian 12, since no later systemd boots on a machine with only version 1 of control groups.
 set -euo pipefail
 image=$1
 cd "$(dirname "$0")/.."
@@ -14,20 +14,9 @@ eval "$(./engine.sh env)"
 packages=systemd,dbus,conntrack,iptables,nftables,iproute2,ethtool,util-linux,mount,kmod,libseccomp2,pigz,e2fsprogs,bash
 packages+=,ca-certificates,curl,jq,procps,socat,ebtables,runc,busybox-static
 
-[ "$(id -u)" = 0 ] || fail "unpacking Debian's packages needs root; run this as root, or name an image in SILHOUETTE_KIND_NODE_IMAGE"
-../tools/setup.sh debootstrap
-# shellcheck disable=SC2016
-mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' 2>/dev/null | head -1) || true
-mirror=${SILHOUETTE_DEBIAN_MIRROR:-$mirror}
-
 root=$SILHOUETTE_KIND/node-root
-cache=$SILHOUETTE_KIND/debian-packages
-mkdir -p "$cache"
-rm -rf "$root"
 trap 'rm -rf "$root"' EXIT
-say "unpacking Debian from ${mirror:-the default mirror}"
-debootstrap --variant=minbase --cache-dir="$cache" --include="$packages" bookworm "$root" ${mirror:+"$mirror"} >"$SILHOUETTE_KIND/debootstrap.log" ||
-    fail "$(tail -3 "$SILHOUETTE_KIND/debootstrap.log"); SILHOUETTE_DEBIAN_MIRROR names another mirror"
+node/debian.sh "$root" "$packages"
 
 # Modules in Go's cache are read-only, and nothing in them is executable.
 files=$(source_of kind sigs.k8s.io/kind)/images/base/files
@@ -48,6 +37,5 @@ chroot . systemctl --quiet mask systemd-binfmt
 # a process's OOM score, so containerd must not try.
 "$node_programs/ctr" oci spec | chroot . jq 'del(.process.rlimits)' >etc/containerd/cri-base.json
 sed -i 's/restrict_oom_score_adj = false/restrict_oom_score_adj = true/' etc/containerd/config.toml
-rm -rf var/cache/apt/* var/lib/apt/lists/*
 
 tar -c . | docker import --change 'ENV container=docker' - "$image" >/dev/null

@@ -20,5 +20,6 @@ mod resting;
 mod restoring;
 mod rolling;
 mod securing;
+mod shortest_paths;
 mod sidecar;
 mod volumes;

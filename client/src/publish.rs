@@ -34,7 +34,8 @@ pub struct Published {
     pub round: RoundUid,
     /// The number of pairs.
     pub pairs: u64,
-    /// Whether the worker had already published exactly this content, unless `unchecked` is set.
+    /// Whether the worker had already published exactly this content, unless `unchecked` is set. After a
+    /// [comparison](Publish::compare), it may have published further keys too.
     pub already: bool,
     /// Whether the worker had already published, but the content could not be compared because the round's pairs have
     /// been destroyed since. The first publication remains in effect. See [`Publish::compare`].

@@ -13,8 +13,8 @@ spec:
   completionMode: Indexed
   # Two pods with the same index would compete, so a new one starts only when the old one has ended.
   podReplacementPolicy: Failed
-  # Restarts and deleted pods of all workers count towards this limit.
-  backoffLimit: 20
+  # Restarts and deleted pods of all workers count towards this limit. It leaves time for new access rules to arrive.
+  backoffLimit: 40
   template:
     metadata:
       labels:

@@ -109,7 +109,8 @@ class Worker:
                 self.delete(step - 2)
             # Every call is padded to the same number of lookups, so the nodes do not learn the number of neighbours.
             values = self.client.get_many(round, [*counts, *neighbours], exactly=self.lookups)
-            if None in values:
+            # Only the counts decide this: failing because of a neighbour's value would show the nodes an edge.
+            if None in values[: len(counts)]:
                 raise ValueError(f"the workers disagree on --source, or {round.id} was sealed early; {NEW_NAME}")
             reached, found = sum(values[: len(counts)]), dict(zip(neighbours, values[len(counts) :], strict=True))
             logging.info("step %d, new vertices: %d", step, reached)

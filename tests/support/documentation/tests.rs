@@ -27,9 +27,21 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
         "it needs the reader's registry; make test-image runs the same scripts",
     ),
     ("docs/guides/own-computation.md", "make programs", "it takes minutes, and `make python` builds the same"),
-    ("docs/guides/own-computation.md", "worker()", "it needs the Python package; python/tests/test_shortest_paths.py runs it"),
-    ("docs/guides/own-computation.md", "docker build", "it needs a registry; make test-kind builds it with other bases"),
-    ("docs/reference/api.md", "cd deploy/examples/go", "it needs the network for Go's modules; make test-go runs the same"),
+    (
+        "docs/guides/own-computation.md",
+        "worker()",
+        "it needs the Python package; python/tests/test_shortest_paths.py runs it",
+    ),
+    (
+        "docs/guides/own-computation.md",
+        "docker build",
+        "it needs a registry; make test-kind builds it with other bases",
+    ),
+    (
+        "docs/reference/api.md",
+        "cd deploy/examples/go",
+        "it needs the network for Go's modules; make test-go runs the same",
+    ),
     ("docs/guides/checking-lists.md", "npm install", "it needs Node.js; make test-browser installs the package"),
 ];
 

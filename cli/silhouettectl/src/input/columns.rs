@@ -45,7 +45,7 @@ fn read(
     value: Option<(&Column, ValueType)>,
 ) -> Result<Read<Pair>, LocatedProblem> {
     if format == Some(Format::Jsonl) || format.is_none() && jsonl::begins(text) {
-        return records::pairs(text, key, value);
+        return if header { Err(Place::line(1).with(Problem::JsonHeader)) } else { records::pairs(text, key, value) };
     }
     let selected: Vec<_> = [key].into_iter().chain(value.map(|(column, _)| column)).collect();
     let (mut table, selection) = find_table(text, format, header, &selected)?;
@@ -53,8 +53,8 @@ fn read(
     if let Some(titles) = selection.titles {
         let (line, record) = table.records.drain(..=titles).next_back().unwrap_or_default();
         warnings.extend((titles > 0).then_some(Warning::new(line, "the lines above this header row are ignored")));
-        // Concatenated tables repeat their titles.
-        table.records.retain(|(_, other)| *other != record);
+        // Concatenated tables repeat their titles. In a single column, a key may well equal the title.
+        table.records.retain(|(_, other)| *other != record || record.len() == 1);
     }
     table.trim_after_separators();
     let pair = |(line, record): &(usize, StringRecord)| {
@@ -90,12 +90,17 @@ fn find_table(
     header: bool,
     selected: &[&Column],
 ) -> Result<(Table, Selection), LocatedProblem> {
-    let table = if format == Some(Format::Tsv) { Table::separated(text, b'\t')? } else { Table::of(text)? };
+    let table = if format == Some(Format::Tsv) { Table::unquoted(text) } else { Table::of(text)? };
     let selection = select(&table, header, selected);
-    if format != Some(Format::Tsv) && !(selection.is_ok() && table.is_mostly_divided()) {
+    let is_settled = match format {
+        Some(Format::Tsv) => true,
+        Some(_) => selection.is_ok(),
+        None => selection.is_ok() && table.is_mostly_divided(),
+    };
+    if !is_settled {
         // Keys often contain these separators, so they count only if they divide all lines alike.
-        let others = Table::separated(text, b'|').into_iter().chain([Table::separated_by_spaces(text)]);
-        for other in others.filter(Table::is_evenly_divided) {
+        let others = [Table::separated(text, b'|'), Table::separated_by_spaces(text)];
+        for other in others.into_iter().flatten().filter(Table::is_evenly_divided) {
             if let Ok(selection) = select(&other, header, selected) {
                 return Ok((other, selection));
             }

@@ -107,11 +107,19 @@ impl Table {
         Ok(table)
     }
 
-    /// Reads a table whose fields are separated by any number of spaces, and are not quoted.
-    pub(super) fn separated_by_spaces(text: &str) -> Self {
-        let record = |(number, line): (usize, &str)| (number, line.split_whitespace().collect::<StringRecord>());
-        let records = (1..).zip(silhouette_text::lines(text)).map(record);
-        Self { records: records.filter(|(_, record)| !record.is_empty()).collect(), separator: b' ' }
+    /// Reads a table whose fields are separated by any number of spaces.
+    pub(super) fn separated_by_spaces(text: &str) -> Result<Self, LocatedProblem> {
+        let mut table = Self::separated(text, b' ')?;
+        for (_, record) in &mut table.records {
+            *record = record.iter().filter(|field| !field.is_empty()).collect();
+        }
+        Ok(table)
+    }
+
+    /// Reads a table whose fields are separated by tabs, and in which quotes are ordinary characters.
+    pub(super) fn unquoted(text: &str) -> Self {
+        let lines = (1..).zip(silhouette_text::lines(text)).filter(|(_, line)| !line.trim().is_empty());
+        Self { records: lines.map(|(number, line)| (number, line.split('\t').collect())).collect(), separator: b'\t' }
     }
 
     /// Whether all records have the same number of fields, and more than one.

@@ -31,14 +31,18 @@ impl Format {
     /// The format that a file name implies, with or without `.gz`. Names such as `levels.tsv` and `levels.txt` imply
     /// none, because files in several formats have them.
     pub(super) fn of_name(path: &Path) -> Option<Self> {
-        let name = path.file_name()?.to_string_lossy().to_ascii_lowercase();
-        let (_, extension) = name.strip_suffix(".gz").unwrap_or(&name).rsplit_once('.')?;
-        match extension {
+        match extension(path)?.as_str() {
             "csv" => Some(Self::Csv),
             "jsonl" | "ndjson" | "json" => Some(Self::Jsonl),
             _ => None,
         }
     }
+}
+
+/// The extension of a file's name in lower case, without `.gz`.
+pub(super) fn extension(path: &Path) -> Option<String> {
+    let name = path.file_name()?.to_string_lossy().to_ascii_lowercase();
+    Some(name.strip_suffix(".gz").unwrap_or(&name).rsplit_once('.')?.1.to_owned())
 }
 
 impl Layout {

@@ -68,6 +68,9 @@ pub(crate) enum Problem {
     /// The text is not JSON.
     #[error("invalid JSON: {0}")]
     Json(String),
+    /// `--header` was given for input that has turned out to be JSON.
+    #[error("JSON has no header row; omit --header")]
+    JsonHeader,
     /// The text has a comment.
     #[error("JSON does not allow comments; remove it")]
     Comment,

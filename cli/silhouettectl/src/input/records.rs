@@ -13,9 +13,13 @@ use silhouette_text::LineNumbers;
 use super::{
     items::{Pair, Read},
     jsonl::{self, begin, place},
-    problem::{LocatedProblem, Place, Problem},
+    problem::{LocatedProblem, Place, Problem, Warning},
 };
 use crate::value_type::{Notation as _, ValueType};
+
+/// The warning about an object such as `{"keys": ["a", "b"]}`.
+const NESTED: &str = "the names in this JSON object are looked up, and not what is nested in it; to look that up, extract it \
+                      first, as with jq -c '.NAME[]'";
 
 /// The fields of a JSON object. Unlike a map, it keeps their order and their repeats.
 pub(super) struct Fields<'a>(Vec<(String, &'a RawValue)>);
@@ -66,6 +70,19 @@ pub(super) fn dictionary(text: &str, fields: Fields<'_>, kind: ValueType) -> Res
     };
     let items = fields.0.into_iter().map(pair).collect::<Result<Vec<_>, _>>()?;
     Ok(Read { form: Some("as a JSON dictionary"), ..items.into() })
+}
+
+/// Reads the names of the fields of the object in `text`, for a round whose values have this type.
+pub(super) fn dictionary_keys(
+    text: &str,
+    fields: Fields<'_>,
+    kind: ValueType,
+) -> Result<Read<Vec<u8>>, LocatedProblem> {
+    let is_nested = |value: &RawValue| value.get().starts_with(['[', '{']) && kind.parse_json(value).is_err();
+    let is_doubtful = fields.0.iter().any(|(_, value)| is_nested(value));
+    let mut read = dictionary(text, fields, ValueType::Json)?.without_values();
+    read.warnings.extend(read.items.first().filter(|_| is_doubtful).map(|(line, _)| Warning::new(*line, NESTED)));
+    Ok(read)
 }
 
 /// Reads a pair from each record. Names select the fields of objects, and numbers the elements of arrays.

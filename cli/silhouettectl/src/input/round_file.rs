@@ -6,8 +6,7 @@ use silhouette_client::lists::Columns;
 use super::{
     columns,
     error::InputError,
-    format::{Format, Layout},
-    items::Read,
+    format::{Format, Layout, extension},
     parsing::{KeysToFind, Publication},
     problem::Warning,
     records::{self, Fields},
@@ -76,7 +75,7 @@ impl RoundFile<'_> {
         let text = source.text(content)?;
         let read = match (columns, self.dictionary(&text)) {
             (Some(columns), _) => columns::keys(&text, self.format(), layout.header, columns),
-            (None, Some(fields)) => records::dictionary(&text, fields, ValueType::Json).map(Read::without_values),
+            (None, Some(fields)) => records::dictionary_keys(&text, fields, kind),
             (None, None) => {
                 let mut found = source
                     .list(content, layout, kind)
@@ -92,18 +91,23 @@ impl RoundFile<'_> {
         self.layout.format.or_else(|| self.source.format())
     }
 
-    /// The entries, if the text is one JSON object, and that is not a pair.
+    /// The entries, if the text is one JSON object, and that is neither a pair nor the only record of JSON Lines.
     fn dictionary(self, text: &str) -> Option<Fields<'_>> {
-        let may_be_json = self.columns.is_none() && matches!(self.format(), None | Some(Format::Jsonl));
-        may_be_json.then(|| Fields::of(text))?.filter(|fields| !fields.is_meant_as_pair())
+        let has_records = self.columns.is_some()
+            || matches!(self.source, Source::File(path) if matches!(extension(path).as_deref(), Some("jsonl" | "ndjson")));
+        let may_be_dictionary = !has_records && matches!(self.format(), None | Some(Format::Jsonl));
+        may_be_dictionary.then(|| Fields::of(text))?.filter(|fields| !fields.is_meant_as_pair())
     }
 
     /// A warning if the keys may be the index that pandas or R has saved in front of the columns.
-    fn row_numbers<'k>(self, text: &str, mut keys: impl ExactSizeIterator<Item = &'k Vec<u8>>) -> Option<String> {
-        let (line, titles) = (1..).zip(silhouette_text::lines(text)).find(|(_, line)| !line.trim().is_empty())?;
-        let lacks_first_title = titles.trim_start_matches("\"\"").starts_with([',', ';', '\t']);
-        let is_doubtful = self.layout.header && lacks_first_title && keys.len() > 0;
-        (is_doubtful && keys.all(|key| key.iter().all(u8::is_ascii_digit)))
+    fn row_numbers<'k>(self, text: &str, mut keys: impl Iterator<Item = &'k Vec<u8>>) -> Option<String> {
+        let mut lines = (1..).zip(silhouette_text::lines(text)).filter(|(_, line)| !line.trim().is_empty());
+        let ((line, titles), (_, row)) = (lines.next()?, lines.next()?);
+        // The first title is empty, or R's `write.table` has left it out.
+        let lacks_first_title = titles.trim_start_matches("\"\"").starts_with([',', ';', '\t'])
+            || titles.matches('\t').count() + 1 == row.matches('\t').count();
+        let is_number = |key: &Vec<u8>| key.iter().all(|byte| byte.is_ascii_digit() || *byte == b'"');
+        (self.layout.header && lacks_first_title && keys.all(is_number))
             .then(|| format!("{}, {}", self.source, Warning::new(line, ROW_NUMBERS)))
     }
 }

@@ -123,7 +123,9 @@ impl Publish {
         session.terminal.warn(&publication.warnings);
         session.terminal.report_step(publication.summary());
         self.format.check_complete(from, &publication)?;
-        let done = round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
+        // The nodes of a Ready round may be unable to compare, so only a real publication shows whether it is the same.
+        let done = round.phase != Phase::Ready
+            && round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
         if self.dry.dry_run {
             let key_limit = key_limit(&client).await;
             return self.show_dry_run(session, &round, &publication, done, key_limit);

@@ -25,7 +25,7 @@ fn look_up(name: &str, flags: &str, content: &str) -> Result<KeysToFind, String>
 }
 
 /// Files with the pairs `alice` = 3 and `bob` = 5, and the flags that select them.
-const FILES: [(&str, &str, &str); 19] = [
+const FILES: [(&str, &str, &str); 20] = [
     ("wide.csv", "Name,Staff", "Name,Seat,Staff\nalice,\"Bern, Switzerland\",3\nbob,\"Graz, Austria\",5\n"),
     ("wide.csv", "name,staff", "\u{feff}Staff;Name;Share\r\n3;alice;0,5\r\n\r\n5;bob;1,5\r\n"),
     ("wide.txt", "name,count", "age, name, count\n31, alice, 3\n45, bob, 5\n"),
@@ -35,6 +35,7 @@ const FILES: [(&str, &str, &str); 19] = [
     ("numpy.txt", "name,count", "# name,count\nalice,3\nbob,5\n"),
     ("pandas.csv", "name,count", ",name,count\n0,alice,3\n1,bob,5\n"),
     ("r.csv", "name,count", "\"\",\"name\",\"count\"\n\"1\",\"alice\",3\n\"2\",\"bob\",5\n"),
+    ("r.txt", "name,count", "\"name\" \"city\" \"count\"\n\"alice\" \"St Gallen\" 3\n\"bob\" \"Graz\" 5\n"),
     ("untitled.csv", "2,3", "31,alice,3\n45,bob,5\n"),
     ("titled.csv", "--header 2,3", "age,name,count\n31,alice,3\n45,bob,5\n"),
     ("spaces.txt", "1,2", "alice 3\nbob 5\n"),
@@ -81,10 +82,31 @@ fn keys_may_contain_separators_or_begin_like_a_comment() {
     for (flags, content, first) in [
         ("", "Alder, Ann\nbob\ncarol\n", "Alder, Ann"),
         ("full name", "full name\nAnn Alder\nBob Birch\n", "Ann Alder"),
+        ("word", "word\nword\nthe\n", "word"),
         ("tag", "tag,count\n#rust,3\n#go,5\n", "#rust"),
     ] {
         let found = look_up("keys.txt", flags, content).expect(content);
         assert_eq!((&found.keys[0][..], found.warnings), (first.as_bytes(), vec![]), "{content}");
+    }
+}
+
+#[test]
+fn a_column_of_a_named_format_is_not_split_or_unquoted_as_another_format_would_be() {
+    assert_eq!(look_up("a.csv", "1", "Ann Alder\nBob Birch\n").expect("one column").keys[0], b"Ann Alder");
+    let layout = Layout { format: Some(Format::Tsv), header: false };
+    let found = with_file("-", "2", |file| RoundFile { layout, ..file }.keys(b"1\t\"Big\" Bob\n", NUMBERS));
+    assert_eq!(found.expect("two columns").keys, [b"\"Big\" Bob"]);
+}
+
+#[test]
+fn nested_json_and_the_row_names_of_r_get_a_warning() {
+    for (name, flags, content, expected) in [
+        ("a.json", "", r#"{"name": {"0": "alice"}, "count": {"0": 3}}"#, "what is nested"),
+        ("-", "", r#"{"keys": ["alice", "bob"]}"#, "what is nested"),
+        ("r.tsv", "--header", "\"name\"\t\"count\"\n\"1\"\t\"alice\"\t3\n", "row numbers"),
+    ] {
+        let warnings = look_up(name, flags, content).expect(content).warnings;
+        assert!(matches!(&warnings[..], [warning] if warning.contains(expected)), "{content}: {warnings:?}");
     }
 }
 
@@ -109,6 +131,8 @@ fn a_refusal_names_the_place_and_the_remedy_but_no_content() {
         ("a.csv", "", "name,x,count\nsecret,y,3\n", "choose the columns with --column KEY,VALUE"),
         ("a.json", "", r#"[{"name": "secret", "n": 3}]"#, "choose the columns with --column KEY,VALUE"),
         ("a.csv", "name,cuont", "name,x,count\nsecret,y,3\n", "line 1: no column is named \"cuont\""),
+        ("a.jsonl", "", r#"{"secret": 1, "n": 3}"#, "choose the columns with --column KEY,VALUE"),
+        ("-", "--header 1,2", r#"[["name", "n"], ["secret", 3]]"#, "JSON has no header row"),
         ("a.csv", "1,4", "secret,y,3\n", "line 1: there is no column 4"),
         ("a.csv", "1,3", "name,x,count\nsecret,y,3\n", "add --header"),
         ("a.csv", "name,count", "name,x,count\nsecret,y,1,000\n", "line 2: the number of fields is 4, but must be 3"),

@@ -226,7 +226,7 @@ impl<D: Serialize> View for Change<D> {
     }
 }
 
-impl<D: Serialize> View for Vec<Change<D>> {
+impl<D: Serialize> View for &[Change<D>] {
     fn table(&self, wide: bool) -> String {
         self.iter().map(|change| change.table(wide)).collect()
     }

@@ -45,7 +45,7 @@ impl Delete {
         let rounds = self.find_rounds(session, &client).await?;
         if self.dry.dry_run {
             let change = |round| Change::new(name(round), "deleted (dry run)", RoundDocument::from(round));
-            self.show(session, rounds.iter().map(change).collect())?;
+            self.show(session, &rounds.iter().map(change).collect::<Vec<_>>())?;
             return Ok(Exit::Done);
         }
         confirm(session, &rounds).await?;
@@ -60,7 +60,7 @@ impl Delete {
             changes.push(Change::new(object, "deleted", document));
         }
         // After a failure too, so that the user knows which rounds are left.
-        self.show(session, changes)?;
+        self.show(session, &changes)?;
         outcome
     }
 
@@ -84,8 +84,8 @@ impl Delete {
     }
 
     /// The document is that of the round if there is one id, and otherwise an array of them.
-    fn show<D: Serialize>(&self, session: &Session, changes: Vec<Change<D>>) -> Result<(), Failure> {
-        match &changes[..] {
+    fn show<D: Serialize>(&self, session: &Session, changes: &[Change<D>]) -> Result<(), Failure> {
+        match changes {
             _ if session.terminal.is_quiet() && !session.globals.output.is_document() => Ok(()),
             [] => Ok(()),
             [change] if self.ids.len() == 1 => session.show(change),

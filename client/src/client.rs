@@ -179,8 +179,9 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id and another spec exists,
     /// `ROUND_ID_RETIRED` if the id was in use within the last 24 hours, and `MEMORY_BUDGET_EXCEEDED`,
-    /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. With
-    /// [`RoundSpec::max_pairs`], a small round needs far less memory.
+    /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. If other rounds are
+    /// about to make room, the call first waits for that, up to the client's timeout. With [`RoundSpec::max_pairs`], a small
+    /// round needs far less memory.
     /// [`Error::Precondition`] with `UNIMPLEMENTED` if a node is too old for an option; the round then exists without it.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
         self.start_part(id.into(), spec, PartOptions::default()).await

@@ -158,6 +158,11 @@ impl Refusal {
             || matches!(self.known_reason(), Some(Reason::Draining | Reason::StorageFailed))
     }
 
+    /// Whether the cluster has no room for a new round, but expects other rounds to make some.
+    pub(crate) fn is_waiting_for_room(&self) -> bool {
+        self.node_is_overloaded && (self.is(Reason::TooManyOpenRounds) || self.is(Reason::MemoryBudgetExceeded))
+    }
+
     /// Whether a mirror never serves the round or series, and so cannot tell whether it exists.
     pub(crate) fn is_excluded_by_mirror(&self) -> bool {
         self.metadata(EXCLUDED).is_some()

@@ -113,11 +113,11 @@ reasons! {
         TooManyPairs = "TOO_MANY_PAIRS", ResourceExhausted;
         /// The publication would exceed the maximum total size of a round's pairs.
         RoundTooLarge = "ROUND_TOO_LARGE", ResourceExhausted;
-        /// The round needs more memory than is left. It needs less with a lower `max_pairs`.
+        /// The round needs more memory than is left. It needs less with a lower `max_pairs`. Clients wait while other rounds are finishing.
         MemoryBudgetExceeded = "MEMORY_BUDGET_EXCEEDED", ResourceExhausted;
         /// The maximum number of rounds has been reached.
         TooManyRounds = "TOO_MANY_ROUNDS", ResourceExhausted;
-        /// The maximum number of rounds that are Open or Sealed has been reached.
+        /// The maximum number of rounds that are Open or Sealed has been reached. Clients wait while those are finishing.
         TooManyOpenRounds = "TOO_MANY_OPEN_ROUNDS", ResourceExhausted;
         /// A key occurs twice in one publication.
         DuplicateKey = "DUPLICATE_KEY", InvalidArgument;

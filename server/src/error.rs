@@ -255,6 +255,9 @@ pub enum ApiError {
     /// The cluster or a grant has too little memory for a round. The advice changes nothing but the message.
     #[error("{refusal}. {advice}")]
     WithMemoryAdvice { refusal: Box<Self>, advice: String },
+    /// A refusal for lack of room that other rounds are about to give back. It only adds a delay, after which clients retry.
+    #[error(transparent)]
+    Passing(Box<Self>),
     /// The rounds of the caller's grant have used up their share of the cluster's.
     #[error(
         "the caller's grant allows at most {limit} {} among {rounds}; have some of them deleted, or have `openRounds` \

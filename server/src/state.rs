@@ -32,6 +32,7 @@ mod round;
 mod snapshot;
 mod spec;
 mod tombstone;
+mod unfinished;
 
 use std::{borrow::Cow, collections::BTreeMap};
 

@@ -5,6 +5,7 @@
 
 mod a_blocked_log_stops_no_node;
 mod a_budget_lasts_as_long_as_the_data;
+mod a_burst_waits;
 mod a_dead_leader_is_replaced_at_once;
 mod a_full_disk_stops_a_node;
 mod a_hashed_list_survives_its_publisher;

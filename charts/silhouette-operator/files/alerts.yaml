@@ -177,6 +177,14 @@ groups:
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} may refuse the next round
           runbook_url: MANUAL/operating/troubleshooting.md#rounds-are-refused-or-take-long-to-encode
+      - alert: SilhouetteRoundsAbandoned
+        expr: max by (namespace, silhouette_cluster) (silhouette_rounds_blocking) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Abandoned rounds leave no room for new ones in cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }}
+          runbook_url: MANUAL/operating/troubleshooting.md#rounds-are-refused-or-take-long-to-encode
       # Nodes of version 0.2 lack the ratio; for them only the 20 days count.
       - alert: SilhouetteCertificateExpires
         expr: >-

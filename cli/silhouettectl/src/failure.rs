@@ -276,6 +276,8 @@ Exit codes:
             Some(Reason::OutcomeUnknown) => Self::OutcomeUnknown,
             Some(Reason::TimedOut) => Self::TimedOut,
             Some(Reason::InvalidArgument | Reason::InvalidKey) => Self::Usage,
+            // The nodes have answered all along, although waiting even longer might have helped.
+            Some(Reason::TooManyOpenRounds | Reason::MemoryBudgetExceeded) => Self::Refused,
             _ if retryable => Self::Unreachable,
             _ => Self::Refused,
         }

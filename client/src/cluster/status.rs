@@ -143,6 +143,11 @@ pub struct NodeStatus {
     pub rounds_at_risk: u32,
     /// The ids of up to 16 of those rounds that are [lost](crate::Round::lost).
     pub lost_rounds: Vec<String>,
+    /// Number of Open rounds, if none of them is getting publications and they leave no room for another like them. Only the
+    /// leader reports it.
+    pub blocking_rounds: u32,
+    /// Whether those rounds have reached the limit on open rounds, so that every new round is refused.
+    pub blocks_all_rounds: bool,
     /// If it has fenced itself and stopped serving: why, and what to do.
     pub fence: Option<String>,
     /// Damage in its data directory that it cannot repair, and what to do. It keeps serving, but may not start again.
@@ -185,6 +190,8 @@ pub(super) fn read_status(status: v1::GetStatusResponse) -> Result<NodeStatus, E
         replication: status.progress.iter().filter_map(read_replication).collect(),
         rounds_at_risk: status.rounds_at_risk,
         lost_rounds: status.lost_round_ids,
+        blocking_rounds: status.blocking_rounds,
+        blocks_all_rounds: status.blocks_all_rounds,
         fence: Some(status.fence).filter(|fence| !fence.is_empty()),
         storage_damage: Some(status.storage_damage).filter(|damage| !damage.is_empty()),
         degradations: status.degradations.into_iter().map(read_degradation).collect(),

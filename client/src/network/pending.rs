@@ -18,6 +18,8 @@ struct Wait {
     address: Address,
     /// What it has done, if anything.
     state: Option<String>,
+    /// Whether the cluster has no room for a round. That is worth saying at once, and holds for all of its servers.
+    lacks_room: bool,
 }
 
 /// One call's entry, which is removed when this is dropped.
@@ -34,10 +36,10 @@ impl PendingCalls {
         PendingCall { all: self.clone(), number: None }
     }
 
-    /// The server of the longest wait and what it has done, if that wait has lasted this long.
+    /// The server of the longest wait and what it has done, if that wait has lasted this long or is for room.
     pub(super) fn oldest(&self, at_least: Duration) -> Option<(Address, String)> {
         let waits = self.0.lock();
-        let wait = waits.values().next().filter(|wait| wait.since.elapsed() >= at_least)?;
+        let wait = waits.values().next().filter(|wait| wait.lacks_room || wait.since.elapsed() >= at_least)?;
         Some((wait.address.clone(), wait.state.as_deref().unwrap_or("no answer so far").to_owned()))
     }
 }
@@ -47,19 +49,19 @@ impl PendingCall {
     pub(super) fn wait_for(&mut self, address: &Address) {
         let mut waits = self.all.0.lock();
         let number = *self.number.get_or_insert_with(|| waits.keys().next_back().map_or(0, |last| last + 1));
-        let begin = || Wait { since: Instant::now(), address: address.clone(), state: None };
+        let begin = || Wait { since: Instant::now(), address: address.clone(), state: None, lacks_room: false };
         let wait = waits.entry(number).or_insert_with(begin);
-        if wait.address != *address {
+        if wait.address != *address && !wait.lacks_room {
             (wait.address, wait.state) = (address.clone(), None);
         }
     }
 
     /// Records what a server has done instead of answering in full.
-    pub(super) fn note(&mut self, address: &Address, state: String) {
+    pub(super) fn note(&mut self, address: &Address, state: String, lacks_room: bool) {
         self.wait_for(address);
         let mut waits = self.all.0.lock();
         if let Some(wait) = self.number.and_then(|number| waits.get_mut(&number)) {
-            wait.state = Some(state);
+            (wait.address, wait.state, wait.lacks_room) = (address.clone(), Some(state), lacks_room);
         }
     }
 
@@ -86,7 +88,7 @@ mod tests {
         let (all, [a, b]) = (PendingCalls::default(), ["a:1", "b:1"].map(|text| text.parse::<Address>().unwrap()));
         let oldest = || all.oldest(Duration::ZERO).map(|(address, state)| format!("{address}: {state}"));
         let (mut first, mut second) = (all.entry(), all.entry());
-        first.note(&a, "refused".to_owned());
+        first.note(&a, "refused".to_owned(), false);
         second.wait_for(&a);
         first.wait_for(&a);
         assert_eq!(oldest().unwrap(), "a:1: refused");
@@ -95,6 +97,9 @@ mod tests {
         assert_eq!(all.oldest(Duration::from_hours(1)), None);
         first.end();
         assert_eq!(oldest().unwrap(), "a:1: no answer so far");
+        second.note(&a, "full".to_owned(), true);
+        second.wait_for(&b);
+        assert_eq!(all.oldest(Duration::from_hours(1)), Some((a, "full".to_owned())));
         drop(second);
         assert_eq!(oldest(), None);
     }

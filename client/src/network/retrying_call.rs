@@ -163,7 +163,7 @@ impl RetryingCall {
         &mut self,
         Reply { response, link, .. }: &mut Reply<Response<Streaming<T>>>,
     ) -> Result<Option<T>, Failure> {
-        self.pending.note(&link.address, "only a part of its answer has arrived so far".to_owned());
+        self.pending.note(&link.address, "only a part of its answer has arrived so far".to_owned(), false);
         let (network, body) = (Arc::clone(&self.network), response.extensions().get::<Meter>().cloned());
         let patience = network.settings().second_attempt_after() + network.pace.transfer_time(RECORD_BYTES);
         let patience = patience.saturating_mul(2_u32.saturating_pow(self.stalls));
@@ -264,7 +264,8 @@ impl RetryingCall {
     /// Records a failed attempt. Returns an error if the call cannot be retried.
     pub(crate) fn fail(&mut self, address: &Address, failure: Failure) -> Result<(), Error> {
         tracing::debug!(%address, call = self.call.what, cause = %failure, "attempt failed");
-        self.pending.note(address, failure.to_string());
+        let lacks_room = matches!(&failure, Failure::Refused(refusal) if refusal.is_waiting_for_room());
+        self.pending.note(address, failure.to_string(), lacks_room);
         self.network.record_failure(address, &failure);
         if let Failure::Refused(refusal) = &failure
             && refusal.is(Reason::RoundNotFound)

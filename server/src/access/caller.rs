@@ -238,6 +238,11 @@ impl Caller {
         Err(ApiError::Forbidden { why })
     }
 
+    /// Whether one grant covers both rounds, so that they count towards the same share.
+    pub(crate) fn has_grant_for_both(&self, one: &RoundId, other: &RoundId) -> bool {
+        self.grants().iter().any(|grant| [one, other].iter().all(|id| grant.rights.cover_round(id.as_str())))
+    }
+
     /// Whether [`Caller::check_budget`] depends on the rounds that exist.
     pub(crate) fn has_share(&self) -> bool {
         self.grants().iter().any(|grant| grant.open_rounds.is_some() || grant.memory.is_some())

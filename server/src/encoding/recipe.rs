@@ -20,8 +20,8 @@ use crate::{
     storage::StorageError,
 };
 
-/// Encodings up to this size take a few milliseconds on one thread.
-const SMALL_BYTES: u64 = 64 << 10;
+/// Encodings up to this size take a few milliseconds on one thread. The smallest round with default values has 82 KiB.
+const SMALL_BYTES: u64 = 256 << 10;
 
 /// The parameters for encoding one sealing of a round.
 pub struct Recipe {

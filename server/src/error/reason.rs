@@ -6,8 +6,9 @@ use super::{ApiError, Reason};
 use crate::state::Rejection;
 
 impl ApiError {
-    pub const fn reason(&self) -> Reason {
+    pub fn reason(&self) -> Reason {
         match self {
+            Self::Passing(refusal) => refusal.reason(),
             Self::Rejected(rejection) => of_rejection(rejection),
             Self::RoundNotFound { .. }
             | Self::SeriesNotFound { .. }

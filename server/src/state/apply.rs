@@ -255,23 +255,12 @@ impl State {
                 Err(Rejection::RoundSpecDiffers { id, fields })
             };
         }
-        if self.tombstone(&id).is_some() || self.round(uid).is_some() {
+        if self.round(uid).is_some() {
             return Err(Rejection::RoundIdRetired { id });
         }
-        if !self.formed() {
-            return Err(Rejection::ClusterForming);
-        }
-        let violations = spec.violations(self.limits());
-        if !violations.is_empty() {
-            return Err(Rejection::InvalidRequest { violations });
-        }
-        self.check_series(&id, &spec)?;
-        self.check_seed(&id, &spec)?;
-        self.check_room(1)?;
-        let limits = self.limits_for(&spec);
-        let reserved = reservation(&spec, limits.as_deref().unwrap_or(&self.cluster.limits));
-        self.admit(&id, reserved.map_err(|error| unencodable_spec(&error))?)?;
+        self.check_new_round(&id, &spec)?;
 
+        let limits = self.limits_for(&spec);
         let order = self.cluster.rounds_started;
         self.cluster.rounds_started += 1;
         let mut round = Round::open(uid, id, spec, order, changes.index, self.clock());
@@ -281,15 +270,34 @@ impl State {
         Ok(Reply::Round { uid })
     }
 
+    /// Rejects a round that does not exist yet, unless it can be started. A leader asks this before it proposes the start,
+    /// so that a refusal takes neither a log entry nor a key.
+    pub(crate) fn check_new_round(&self, id: &RoundId, spec: &RoundSpec) -> Result<(), Rejection> {
+        if self.tombstone(id).is_some() {
+            return Err(Rejection::RoundIdRetired { id: id.clone() });
+        }
+        if !self.formed() {
+            return Err(Rejection::ClusterForming);
+        }
+        let violations = spec.violations(self.limits());
+        if !violations.is_empty() {
+            return Err(Rejection::InvalidRequest { violations });
+        }
+        self.check_series(id, spec)?;
+        self.check_seed(id, spec)?;
+        self.check_room(1)?;
+        let limits = self.limits_for(spec);
+        let reserved = reservation(spec, limits.as_deref().unwrap_or(&self.cluster.limits));
+        self.admit(id, reserved.map_err(|error| unencodable_spec(&error))?)
+    }
+
     /// Rejects this many new rounds, of which one is open at a time, if the cluster would have too many.
     fn check_room(&self, rounds: usize) -> Result<(), Rejection> {
         let &Limits { max_rounds, max_open_rounds, .. } = self.limits();
         if self.live_round_count() + rounds > max_rounds as usize {
             return Err(Rejection::TooManyRounds { limit: max_rounds });
         }
-        let open =
-            self.unshredded_rounds().filter(|round| matches!(round.phase(), Phase::Open | Phase::Sealed(_))).count();
-        if open >= max_open_rounds as usize {
+        if self.unfinished_rounds().count() >= max_open_rounds as usize {
             return Err(Rejection::TooManyOpenRounds { limit: max_open_rounds });
         }
         Ok(())

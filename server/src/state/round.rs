@@ -27,6 +27,8 @@ pub struct Round {
     pub(super) reserved: u64,
     /// Whether it was read from disk or from a snapshot in its present phase. Only for metrics: members differ in this.
     pub(super) is_phase_restored: bool,
+    /// When this process last applied a publication or a chunk of one. Members differ in this too.
+    pub(super) published_at: Option<ClusterTime>,
     /// Published and staged keys of an open round; derived from the chunks. Only the thread that applies entries uses
     /// it, and it has a lock of its own so that this thread can update it while others read the state.
     pub(super) index: Arc<Mutex<KeyIndex>>,
@@ -317,7 +319,8 @@ impl Round {
     /// A round without its reservation and its index.
     pub(super) fn of(record: RoundRecord, secret: RoundSecret) -> Self {
         let (index, totals, staging) = Default::default();
-        let mut round = Self { record, secret, reserved: 0, is_phase_restored: true, index, totals, staging };
+        let mut round =
+            Self { record, secret, reserved: 0, is_phase_restored: true, published_at: None, index, totals, staging };
         round.recount();
         round
     }

@@ -63,6 +63,7 @@ const OF_CLUSTERS: &[(&str, &[Failure])] = &[
             ("silhouette_memory_budget_bytes{NODE}", "9+0", "0+0"),
         ],
     ),
+    ("RoundsAbandoned", &[("silhouette_rounds_blocking{NODE}", "0+0", "64+0")]),
     ("CertificateExpires", &[CERTIFICATE, ("silhouette_tls_chain_remaining_ratio{NODE}", "1+0", "0+0")]),
     (
         "CertificateExpired",

@@ -99,7 +99,10 @@ pub(super) fn with_member_status(
     let degraded = member.encodings.degraded().borrow().clone();
     let state = member.consensus.state();
     let lost = state.live_rounds().filter(|round| round.is_lost() && caller.may_see(round.id()));
+    let blockage = member.consensus.leader_time().and_then(|now| state.blockage(now)).unwrap_or_default();
     v1::GetStatusResponse {
+        blocking_rounds: blockage.rounds,
+        blocks_all_rounds: blockage.holds_all_places,
         term: raft.term.0,
         leader_id: raft.leader.map_or(0, |leader| leader.0),
         first_index: raft.first_index.0,

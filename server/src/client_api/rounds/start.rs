@@ -15,7 +15,7 @@ use crate::{
     access::Caller,
     client_api::{random, unexpected, validate::StartRequest},
     error::ApiError,
-    ids::RoundUid,
+    ids::{ClusterTime, RoundUid},
     node::Member,
     state::{Command, Rejection, Reply, State},
     telemetry::record_round,
@@ -67,7 +67,14 @@ impl Starts {
             let (decision, turn) = self.decide_in_turn(member, caller, request, confirmation).await?;
             carry_out(member, caller, decision, turn).await
         };
-        started.await.map_err(|refusal| advise(&member.consensus.state(), caller, request, refusal))
+        // Only here are all refusals seen: concurrent starts may pass `decide`, and then fail when they are applied.
+        started.await.map_err(|refusal| {
+            let state = member.consensus.state();
+            let now = member.consensus.leader_time().unwrap_or_else(|| state.clock());
+            let is_passing = is_passing(&state, now, caller, request, &refusal);
+            let refusal = advise(&state, caller, request, refusal);
+            if is_passing { ApiError::Passing(Box::new(refusal)) } else { refusal }
+        })
     }
 
     async fn decide_in_turn(
@@ -125,6 +132,7 @@ fn decide(state: &State, caller: &Caller, request: &v1::StartRoundRequest) -> Re
             state.check_further_parts(&id, &spec, request.further_parts)?;
         }
         caller.check_budget(state, &id, &spec, request.further_parts)?;
+        state.check_new_round(&id, &spec)?;
         return Ok(Decision::Start(StartRequest { id, spec }));
     };
     let fields = round.spec().differences(&spec);
@@ -133,6 +141,34 @@ fn decide(state: &State, caller: &Caller, request: &v1::StartRoundRequest) -> Re
     } else {
         Err(Rejection::RoundSpecDiffers { id, fields }.into())
     }
+}
+
+/// Whether a start was refused only for lack of what the Open and Sealed rounds hold, and one of those is moving.
+///
+/// Such a start has to wait. If it failed, other workers of its round might start that a moment later, and then wait for this one
+/// for ever.
+fn is_passing(
+    state: &State,
+    now: ClusterTime,
+    caller: &Caller,
+    request: &v1::StartRoundRequest,
+    refusal: &ApiError,
+) -> bool {
+    let Ok(id) = request.round_id.parse() else { return false };
+    let (missing_bytes, is_share) = match *refusal {
+        ApiError::Rejected(Rejection::TooManyOpenRounds { .. }) => (0, false),
+        ApiError::Rejected(Rejection::MemoryBudgetExceeded { bytes, limit, .. }) => {
+            (bytes.saturating_sub(limit), false)
+        }
+        ApiError::GrantShareExceeded { are_open: true, .. } => (0, true),
+        ApiError::GrantBudgetExceeded { bytes, limit, .. } => (bytes.saturating_sub(limit), true),
+        _ => return false,
+    };
+    let rivals = || state.unfinished_rounds().filter(|round| !is_share || caller.has_grant_for_both(&id, round.id()));
+    let could_fit = rivals().fold(0, |bytes, round| round.reserved_bytes().saturating_add(bytes)) >= missing_bytes;
+    // The rounds that were in the way may all have finished since the refusal.
+    let has_room_now = || decide(state, caller, request).is_ok();
+    could_fit && rivals().any(|round| round.is_moving(now)) || has_room_now()
 }
 
 async fn carry_out(

@@ -126,7 +126,11 @@ impl State {
         changes: &mut Changes,
     ) -> Result<Reply, Rejection> {
         let Some(Update { uid, worker, publication, chunk }) = decision.update else { return decision.reply };
+        let now = self.clock();
         let round = self.live_round_mut(uid)?;
+        if publication.is_some() {
+            round.published_at = Some(now);
+        }
         if let Some(Publication::Published(published)) = &publication {
             round.record.published.insert(worker.clone(), published.upload);
         }

@@ -18,7 +18,7 @@ use crate::{
     access::AccessStatus,
     consensus::{AppliedCounts, Consensus, RaftStatus},
     encoding::Encodings,
-    ids::MemberId,
+    ids::{ClusterTime, MemberId},
     state::{Command, Phase, State},
     storage::Store,
 };
@@ -66,7 +66,7 @@ impl Figures {
         let state = consensus.state();
         self.raft = Some(consensus.status().borrow().clone());
         self.applied = consensus.applied_counts().clone();
-        self.rounds = RoundFigures::of(&state);
+        self.rounds = RoundFigures::of(&state, consensus.leader_time());
         self.series = SeriesFigures::of(&state, SystemTime::now());
         self.encodings = EncodingFigures::of(&state, consensus.member_id(), encodings);
         self.memory.budget = state.memory_budget_bytes().unwrap_or_default();
@@ -218,11 +218,12 @@ pub(crate) struct RoundFigures {
     failed: u64,
     ended: u64,
     with_overdue_pairs: u64,
+    blocking: u64,
 }
 
 impl RoundFigures {
-    /// Counts the rounds of a state.
-    pub(crate) fn of(state: &State) -> Self {
+    /// Counts the rounds of a state. `now` is known only at the leader.
+    pub(crate) fn of(state: &State, now: Option<ClusterTime>) -> Self {
         let mut counts = Self { ended: (state.round_count() - state.live_round_count()) as u64, ..Self::default() };
         for round in state.live_rounds() {
             match round.phase() {
@@ -233,7 +234,8 @@ impl RoundFigures {
                 Phase::Ended { .. } => {}
             }
         }
-        Self { with_overdue_pairs: state.rounds_with_overdue_pairs().count() as u64, ..counts }
+        let blocking = now.and_then(|now| state.blockage(now)).map_or(0, |blockage| blockage.rounds.into());
+        Self { blocking, with_overdue_pairs: state.rounds_with_overdue_pairs().count() as u64, ..counts }
     }
 
     fn encode(self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
@@ -249,6 +251,11 @@ impl RoundFigures {
             "silhouette_rounds_with_overdue_pairs",
             "Ready rounds whose pairs still exist after rounds.shred_grace_ms",
             self.with_overdue_pairs,
+        )?;
+        out.gauge(
+            "silhouette_rounds_blocking",
+            "Open rounds that get no publications and leave no room for another like them, as the leader sees them",
+            self.blocking,
         )?;
         out.gauge("silhouette_rounds_retired", "Deleted and expired rounds whose ids cannot be reused yet", self.ended)
     }

@@ -118,6 +118,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> impl Iterator<Item = Finding>
         joint,
         even,
         at_risk,
+        blocked,
         versions,
         upgrade,
     ];
@@ -367,6 +368,25 @@ fn at_risk(evidence: &Evidence<'_>) -> Option<Finding> {
         matters: "after the next failure there may be no node that can answer lookups in them",
         advice: "members fetch missing rounds by themselves; replace any member that is fenced".to_owned(),
         command: "silhouettectl round list".to_owned(),
+    })
+}
+
+fn blocked(evidence: &Evidence<'_>) -> Option<Finding> {
+    let leader = evidence.leader().filter(|leader| leader.blocking_rounds > 0)?;
+    let (severity, matters) = if leader.blocks_all_rounds {
+        (Severity::Error, "they have reached the limit on open rounds, so every new round is refused")
+    } else {
+        (Severity::Warning, "they hold so much memory that another round of their size is refused")
+    };
+    Some(Finding {
+        severity,
+        object: name(evidence),
+        seen: format!("none of its {} Open rounds is getting publications", leader.blocking_rounds),
+        matters,
+        advice: "start their missing workers, or end them with `round seal` or `round delete`; a round with --deadline ends \
+                 by itself"
+            .to_owned(),
+        command: "silhouettectl round list -o wide".to_owned(),
     })
 }
 

@@ -37,6 +37,8 @@ fn node(member: u64) -> Node {
         rounds_known: 3,
         rounds_at_risk: 0,
         lost_rounds: Vec::new(),
+        blocking_rounds: 0,
+        blocks_all_rounds: false,
         draining: false,
         checks: Vec::new(),
         fence: None,

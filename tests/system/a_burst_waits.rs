@@ -85,9 +85,12 @@ async fn a_refusal_takes_no_log_entry_and_the_command_line_says_why_it_waits() -
     refusal.retry_after().context("the refusal has no delay")?;
     assert_eq!(wire.status().await?.last_index, before);
 
-    let outcome = cluster.control().run(&["round", "start", "late", "--workers", "1", "--timeout", "3s"]).await?;
-    ensure!(outcome.code == 1 && outcome.stderr.ends_with("[TOO_MANY_OPEN_ROUNDS]\n"), "{outcome:?}");
-    ensure!(outcome.stderr.starts_with("still waiting for "), "{outcome:?}");
+    // `Control::run` would leave out the notice.
+    let late = cluster.control().spawn(&["round", "start", "late", "--workers", "1", "--timeout", "3s"])?;
+    let output = late.wait_with_output().await?;
+    let printed = String::from_utf8(output.stderr)?;
+    ensure!(output.status.code() == Some(1) && printed.ends_with("[TOO_MANY_OPEN_ROUNDS]\n"), "{printed}");
+    ensure!(printed.starts_with("still waiting for "), "{printed}");
     cluster.passed();
     Ok(())
 }

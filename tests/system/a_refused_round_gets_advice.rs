@@ -7,6 +7,7 @@ use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     rounds::check_answers,
+    waiting::eventually,
     wire::{refused, spec},
 };
 use tonic::Code;
@@ -101,9 +102,13 @@ async fn a_refusal_keeps_its_details_and_points_to_a_list_of_reservations() -> R
     let (client, control) = (cluster.client()?, cluster.control());
     let bytes = client.start_round("first", &RoundSpec::for_workers(1)).await?.reserved_bytes;
 
-    let status = cluster.node(cluster.follower().await?).wire()?.start("second", spec(1)).await;
-    ensure!(status.as_ref().is_err_and(|status| status.get_details_retry_info().is_none()), "{status:?}");
-    let refusal = refused(status)?;
+    let follower = cluster.node(cluster.follower().await?).wire()?;
+    let refusal = eventually("the first round counts as abandoned, so that the refusal is final", async || {
+        let status = follower.start("second", spec(1)).await;
+        ensure!(status.as_ref().is_err_and(|status| status.get_details_retry_info().is_none()), "{status:?}");
+        refused(status)
+    })
+    .await?;
     ensure!((refusal.code, refusal.reason.as_str()) == (Code::ResourceExhausted, "MEMORY_BUDGET_EXCEEDED"));
     let left = 1_024 * MEBIBYTE * 7 / 10 - bytes;
     let metadata = [("roundId", "second".to_owned()), ("bytes", bytes.to_string()), ("limit", left.to_string())];

@@ -169,6 +169,14 @@ def test_workers_that_disagree_on_the_source_fail(team: Team) -> None:
     assert all("disagree on --source" in error_of(worker) for worker in workers)
 
 
+def test_a_wrong_bound_is_reported_with_its_flag(team: Team) -> None:
+    team.write(nx.star_graph(5))
+    assert error_of(team.start(0, "--lookups=2")).endswith("have 6 neighbours; raise --lookups")
+    assert error_of(team.start(0, "--vertices=5")).endswith(
+        "line 5: expected two numbers less than --vertices, not '0 5'"
+    )
+
+
 def test_the_guide_runs_four_workers(endpoint: str, tmp_path: Path) -> None:
     section = (ROOT / "docs/guides/own-computation.md").read_text().split("### Run four workers")[1]
     commands = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)[0]

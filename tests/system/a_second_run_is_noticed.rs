@@ -31,6 +31,8 @@ async fn the_command_line_accepts_a_restart_silently_and_refuses_other_pairs() -
         first_run(&cluster, id, &spec).await?;
         let restart = publish(&cluster, id, "b\t2\na\t1\n").await?;
         ensure!(restart.code == 0 && !restart.stderr.contains("warning"), "{restart:?}");
+        let dry_run = ["round", "publish", id, "--worker", "w0", "--from", "-", "--dry-run"];
+        cluster.control().run_with_input(&dry_run, "b\t2\na\t1\n").await?.succeeded()?;
         for input in ["a\t1\nb\t7\n", "a\t1\nb\t2\nnew\t\n"] {
             let second = publish(&cluster, id, input).await?;
             ensure!(second.code == 1 && second.stderr.contains("give its rounds new names"), "{second:?}");

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use silhouette_client::{Phase, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster, configuration::Configuration, needs, needs::Need, rounds::live_members, waiting::TIME_LIMIT,
 };
 use silhouette_tests::system::parties::wait_for_line;
-use tokio::{io::AsyncReadExt as _, time::timeout};
+use tokio::{io::AsyncReadExt as _, select, sync::mpsc, time::timeout};
 
 /// The end of the sequence that moves the cursor up, followed by the one that clears the line.
 const REDRAW: &str = "A\r\u{1b}[2K";
@@ -88,6 +88,24 @@ async fn round_wait_names_the_missing_workers_while_it_waits_and_when_it_times_o
     wait_for_line(&mut counting, "counted is still waiting for 2 of 3 workers, as only south came").await?;
     client.publish(named, "west", [("c", "3")]).await?;
     ensure!(timeout(TIME_LIMIT, waiting.wait()).await??.success());
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_wait_does_not_blame_the_workers_for_a_silent_node() -> Result<()> {
+    let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let client = cluster.client_builder().timeout(TIME_LIMIT).build()?;
+    let uid = client.start_round("step", &RoundSpec::for_workers(3).max_pairs(10)).await?.uid;
+    let (node, (sender, mut reminders)) = (cluster.node_mut(0).process()?, mpsc::unbounded_channel());
+    let waiting = client.wait(uid).on_progress(|_| node.pause().expect("the node is running"));
+    let waiting = waiting.on_long_wait(|sentence| drop(sender.send(sentence.to_owned())));
+    let reminder = select! {
+        outcome = waiting.into_future() => bail!("the wait ended with {outcome:?}"),
+        reminder = reminders.recv() => reminder.context("there was no reminder")?,
+    };
+    ensure!(reminder.ends_with("no node is answering, so the state of step is unknown"), "{reminder}");
+    node.resume()?;
     cluster.passed();
     Ok(())
 }

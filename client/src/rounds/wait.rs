@@ -115,7 +115,8 @@ impl<'a> Wait<'a> {
             None => waiting.await?,
         };
         // If the round was sealed early, the caller needs to know whose pairs it has.
-        Ok(Box::pin(status.with_workers(ready)).await)
+        let named = Box::pin(status.with_workers(&ready)).await;
+        Ok(named.unwrap_or(ready))
     }
 }
 
@@ -178,19 +179,23 @@ impl Status {
     /// A sentence about the missing workers; `None` unless the round is known to be Open.
     async fn describe_late_workers(&self) -> Option<String> {
         let open = self.latest.lock().clone().filter(|round| round.phase == Phase::Open)?;
-        let round = self.with_workers(open).await;
+        let Some(round) = self.with_workers(&open).await else {
+            // The workers may all be there, so they must not get the blame.
+            return Some(format!("no node is answering, so the state of {} is unknown", open.id));
+        };
         Some(format!("{} is still waiting for {}", round.id, round.describe_missing_workers(&self.names)?))
     }
 
-    /// Adds the names to a round that lacks some of its workers, if a node gives them promptly.
-    async fn with_workers(&self, round: Round) -> Round {
+    /// Adds the names to a round that lacks some of its workers. Returns `None` if no node answers promptly.
+    async fn with_workers(&self, round: &Round) -> Option<Round> {
         if round.workers_published >= round.workers_expected || !round.workers.is_empty() {
-            return round;
+            return Some(round.clone());
         }
         let time_limit = self.client.network.settings().connect_timeout;
         match timeout(time_limit, self.client.get_round(self.uid)).await {
-            Ok(Ok(named)) if named.phase == round.phase => named,
-            _ => round,
+            Ok(Ok(named)) if named.phase == round.phase => Some(named),
+            Ok(Ok(_) | Err(Error::Refused(_))) => Some(round.clone()),
+            Ok(Err(_)) | Err(_) => None,
         }
     }
 }

@@ -15,6 +15,10 @@ from silhouette_client import Client, RefusedError, Round, RoundSpec, Silhouette
 
 UNREACHED = -1
 NEW_NAME = "give this run a new name with --run"
+ADVICE = {
+    "ROUND_ID_RETIRED": NEW_NAME,
+    "ROUND_SPEC_DIFFERS": f"all workers need the same --workers and --vertices; if they have them, {NEW_NAME}",
+}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -41,7 +45,7 @@ def read_edges(path: Path, vertices: int) -> set[tuple[int, int]]:
         if line.strip() and not line.startswith(("#", "%")):
             edge = re.fullmatch(r"\s*(\d+)[\s,;]+(\d+)\s*", line)
             if not edge or max(map(int, edge.groups())) >= vertices:
-                raise ValueError(f"{path}, line {number}: expected two numbers less than --vertices, as UTF-8 text")
+                raise ValueError(f"{path}, line {number}: expected two numbers less than --vertices, not {line[:40]!r}")
             edges |= {(int(edge[1]), int(edge[2])), (int(edge[2]), int(edge[1]))}
     return edges
 
@@ -53,13 +57,16 @@ class Worker:
         self.client, self.run, self.source = client, arguments.run, arguments.source
         self.names = [f"w{number}" for number in range(arguments.workers)]
         self.name = self.names[arguments.worker]
-        self.lookups = (arguments.lookups or arguments.vertices) + len(self.names)
+        self.lookups = arguments.lookups or arguments.vertices
         pairs = arguments.vertices + 2 * len(self.names)
         self.spec = RoundSpec(workers=self.names, max_pairs=pairs, max_key_bytes=64, value_type=int)
 
         edges = sorted(read_edges(arguments.edges, arguments.vertices))
         self.own = range(arguments.worker, arguments.vertices, arguments.workers)
         self.edges = [(vertex, neighbour) for vertex, neighbour in edges if vertex in self.own]
+        self.neighbours = sorted({neighbour for _, neighbour in self.edges})
+        if len(self.neighbours) > self.lookups:
+            raise ValueError(f"this worker's vertices have {len(self.neighbours)} neighbours; raise --lookups")
         # With a plain hash of the input, a node could test its guesses about the edges. The secret prevents that.
         if len(secret := arguments.secret_file.read_bytes()) < 16:
             raise ValueError(f"{arguments.secret_file} must have at least 16 random bytes")
@@ -99,7 +106,6 @@ class Worker:
 
     def compute(self) -> dict[int, int]:
         """Runs steps until one reaches no new vertex, and returns the distances of this worker's vertices."""
-        neighbours = sorted({neighbour for _, neighbour in self.edges})
         counts = [f"reached/{self.source}/{name}" for name in self.names]
         step, round, distances = self.resume()
         while True:
@@ -108,11 +114,11 @@ class Worker:
             if step >= 2 and self.name == self.names[0]:
                 self.delete(step - 2)
             # Every call is padded to the same number of lookups, so the nodes do not learn the number of neighbours.
-            values = self.client.get_many(round, [*counts, *neighbours], exactly=self.lookups)
+            values = self.client.get_many(round, [*counts, *self.neighbours], exactly=len(counts) + self.lookups)
             # Only the counts decide this: failing because of a neighbour's value would show the nodes an edge.
             if None in values[: len(counts)]:
                 raise ValueError(f"the workers disagree on --source, or {round.id} was sealed early; {NEW_NAME}")
-            reached, found = sum(values[: len(counts)]), dict(zip(neighbours, values[len(counts) :], strict=True))
+            reached, found = sum(values[: len(counts)]), dict(zip(self.neighbours, values[len(counts) :], strict=True))
             logging.info("step %d, new vertices: %d", step, reached)
             # All workers read the same counts, so all of them stop at the same step.
             if reached == 0:
@@ -132,8 +138,10 @@ def main() -> None:
         with connect() as client:
             distances = Worker(client, arguments).compute()
     except (SilhouetteError, OSError, ValueError) as error:
-        is_name_taken = getattr(error, "reason", None) in ("ROUND_ID_RETIRED", "ROUND_SPEC_DIFFERS")
-        sys.exit(f"error: {error}; {NEW_NAME}" if is_name_taken else f"error: {error}")
+        advice = ADVICE.get(getattr(error, "reason", ""))
+        sys.exit(f"error: {error}; {advice}" if advice else f"error: {error}")
+    except KeyboardInterrupt:
+        sys.exit(130)
     sys.stdout.writelines(f"{vertex}\t{distance}\n" for vertex, distance in distances.items() if distance != UNREACHED)
 
 

@@ -102,7 +102,8 @@ impl Problem {
         Self::NotSelectable(match column {
             Column::Number(number) => format!("this is not an array with an element {number}; select fields by name"),
             Column::Title(name) => format!(
-                "this record has no field {name:?}; if the records are nested, extract them first, as with jq -c '.NAME[]'"
+                "this record has no field {name:?}; for a dictionary of keys and values, omit --column, and for nested \
+                 records, extract them first, as with jq -c '.NAME[]'"
             ),
         })
     }

@@ -123,14 +123,14 @@ impl Publish {
         session.terminal.warn(&publication.warnings);
         session.terminal.report_step(publication.summary());
         self.format.check_complete(from, &publication)?;
-        // The nodes of a Ready round may be unable to compare, so only a real publication shows whether it is the same.
-        let done = round.phase != Phase::Ready
-            && round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
+        let done = round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
         if self.dry.dry_run {
             let key_limit = key_limit(&client).await;
             return self.show_dry_run(session, &round, &publication, done, key_limit);
         }
-        if let Some(why) = invalid_pairs(&round, &publication).filter(|_| !done) {
+        // The nodes of a Ready round may be unable to compare, and would then ignore invalid pairs.
+        let is_compared = done && round.phase != Phase::Ready;
+        if let Some(why) = invalid_pairs(&round, &publication).filter(|_| !is_compared) {
             return Err(Failure::InvalidPairs(why));
         }
         let key_lengths: Vec<_> = publication.pairs.iter().map(|(key, _)| key.len()).collect();

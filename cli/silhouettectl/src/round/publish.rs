@@ -123,7 +123,7 @@ impl Publish {
         session.terminal.warn(&publication.warnings);
         session.terminal.report_step(publication.summary());
         self.format.check_complete(from, &publication)?;
-        let done = round.workers.iter().any(|worker| worker.published && worker.worker == self.worker);
+        let done = self.seems_to_have_published(&round);
         if self.dry.dry_run {
             let key_limit = key_limit(&client).await;
             return self.show_dry_run(session, &round, &publication, done, key_limit);
@@ -174,6 +174,9 @@ impl Publish {
         if let Some(why) = obstacle.filter(|_| !done) {
             return Err(Failure::WouldBeRefused(why));
         }
+        if done {
+            session.terminal.warn(&["a dry run does not compare these pairs with the published ones".to_owned()]);
+        }
         let document = self.document(round, publication.pairs.len() as u64, done);
         session.show_dry_run(name(round), &self.happened(), !done, document)
     }
@@ -183,12 +186,19 @@ impl Publish {
         if round.phase != Phase::Open {
             return Some(format!("round {} is {} and accepts no new publications", round.id, round.phase));
         }
-        match &round.spec.workers {
-            Workers::Named(names) if !names.contains(&self.worker) => {
-                Some(format!("this worker is not one of the workers of round {}", round.id))
-            }
-            _ => None,
+        self.is_excluded_from(round).then(|| format!("this worker is not one of the workers of round {}", round.id))
+    }
+
+    /// A round that all its workers have finished no longer lists them, so this worker may be any of them.
+    fn seems_to_have_published(&self, round: &Round) -> bool {
+        if round.phase == Phase::Ready && round.workers_published == round.workers_expected {
+            return !self.is_excluded_from(round);
         }
+        round.workers.iter().any(|worker| worker.published && worker.worker == self.worker)
+    }
+
+    fn is_excluded_from(&self, round: &Round) -> bool {
+        matches!(&round.spec.workers, Workers::Named(names) if !names.contains(&self.worker))
     }
 
     fn happened(&self) -> String {

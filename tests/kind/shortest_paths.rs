@@ -13,9 +13,10 @@ use silhouette_tests::{
     kubernetes::TIME_LIMIT,
 };
 
-/// The guide's graph has the vertices below this one. A path continues from its last vertex, so that the run takes many steps.
+/// The guide's graph has the vertices below this one. A path continues from its last vertex, so that the run lasts much longer
+/// than the few seconds that it takes to notice it and delete a pod. A step can take less than a tenth of a second.
 const PATH_START: u32 = 1_000;
-const PATH_END: u32 = 1_060;
+const PATH_END: u32 = 1_400;
 
 fn commands_under(heading: &str) -> Result<String> {
     let blocks = Page::named("docs/guides/own-computation.md")?.blocks_under(heading)?;

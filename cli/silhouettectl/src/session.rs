@@ -212,6 +212,11 @@ impl Session {
         terminal::print_streamed(&self.globals.output.render_one_of_many(view)?)
     }
 
+    /// Like [`Self::show`], but with `--quiet` it prints only a document.
+    pub(crate) fn show_unless_quiet(&self, view: &impl View) -> Result<(), Failure> {
+        if self.globals.output.is_document() || !self.terminal.is_quiet() { self.show(view) } else { Ok(()) }
+    }
+
     /// Prints what was changed, or that nothing had to be changed. Returns the exit code.
     pub(crate) fn show_change<D: Serialize>(
         &self,
@@ -220,9 +225,7 @@ impl Session {
         changed: bool,
         document: D,
     ) -> Result<Exit, Failure> {
-        if self.globals.output.is_document() || !self.terminal.is_quiet() {
-            self.show(&Change::new(object, if changed { happened } else { "unchanged" }, document))?;
-        }
+        self.show_unless_quiet(&Change::new(object, if changed { happened } else { "unchanged" }, document))?;
         Ok(self.exit_after(changed))
     }
 

@@ -71,7 +71,7 @@ async fn a_list_beyond_the_limits_is_refused_at_once_with_a_command_that_is_enou
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_round_takes_bare_keys_and_warns_when_a_second_publication_is_ignored() -> Result<()> {
+async fn a_round_takes_bare_keys_and_refuses_a_second_publication_of_other_keys() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let control = cluster.control();
     let publish = |id| ["round", "publish", id, "--worker", "w0", "--from", "-", "--quiet"];

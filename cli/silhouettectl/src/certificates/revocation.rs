@@ -157,7 +157,7 @@ impl Delivery {
 
 impl Report {
     fn show(&self, session: &Session) -> Result<(), Failure> {
-        if session.globals.output.is_document() || !session.terminal.is_quiet() { session.show(self) } else { Ok(()) }
+        session.show_unless_quiet(self)
     }
 }
 

@@ -86,10 +86,9 @@ impl Delete {
     /// The document is that of the round if there is one id, and otherwise an array of them.
     fn show<D: Serialize>(&self, session: &Session, changes: &[Change<D>]) -> Result<(), Failure> {
         match changes {
-            _ if session.terminal.is_quiet() && !session.globals.output.is_document() => Ok(()),
             [] => Ok(()),
-            [change] if self.ids.len() == 1 => session.show(change),
-            _ => session.show(&changes),
+            [change] if self.ids.len() == 1 => session.show_unless_quiet(change),
+            _ => session.show_unless_quiet(&changes),
         }
     }
 }

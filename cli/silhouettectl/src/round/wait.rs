@@ -44,9 +44,7 @@ impl Wait {
         if round.workers_published < round.workers_expected {
             terminal.report_step(format_args!("{} was sealed early, with {}", round.id, round.describe_contributors()));
         }
-        if session.globals.output.is_document() || !terminal.is_quiet() {
-            session.show(&Change::new(name(&round), "ready", RoundDocument::from(&round)))?;
-        }
+        session.show_unless_quiet(&Change::new(name(&round), "ready", RoundDocument::from(&round)))?;
         Ok(Exit::Done)
     }
 }

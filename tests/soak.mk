@@ -5,9 +5,9 @@
 
 SOAK_REPEATED := histories durability simulators properties
 SOAK_ONCE := salts power interleavings year statistics sanitize kernels
-SOAK_OPTIONAL := sizes proxies small-machine released-0.1 released-0.2 released-0.3 released-0.4 released-0.5 released-0.6 released-0.7
+SOAK_OPTIONAL := day sizes proxies small-machine released-0.1 released-0.2 released-0.3 released-0.4 released-0.5 released-0.6 released-0.7
 
-$(addprefix soak-build-,histories durability salts power interleavings year sizes): programs test-runner system-test-tools
+$(addprefix soak-build-,histories durability salts power interleavings year day sizes): programs test-runner system-test-tools
 	$(TEST) --no-run --test system
 
 soak-run-histories:
@@ -30,7 +30,10 @@ soak-run-year:
 	$(WITH_PROMTOOL) $(SYSTEM_TEST) --profile long --test system long::year::
 
 # Unoptimised nodes would take hours for the full sizes.
-soak-build-sizes: build
+soak-build-day soak-build-sizes: build
+
+soak-run-day:
+	SILHOUETTE_BINARIES="$(BIN)" $(NEXTEST) --profile long --no-capture --run-ignored only --test system long::busy_day::
 
 soak-run-sizes:
 	SILHOUETTE_BINARIES="$(BIN)" $(NEXTEST) --profile long --test-threads 1 --test system \

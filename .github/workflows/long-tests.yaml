@@ -16,6 +16,7 @@ jobs:
       matrix:
         target:
           - soak MINUTES=30
+          - soak PARTS=day
           - soak PARTS="sizes proxies small-machine"
           - soak PARTS="released-0.1 released-0.2 released-0.3 released-0.4 released-0.5 released-0.6 released-0.7"
           - soak-kubernetes

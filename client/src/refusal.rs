@@ -160,7 +160,12 @@ impl Refusal {
 
     /// Whether the cluster has no room for a new round, but expects other rounds to make some.
     pub(crate) fn is_waiting_for_room(&self) -> bool {
-        self.node_is_overloaded && (self.is(Reason::TooManyOpenRounds) || self.is(Reason::MemoryBudgetExceeded))
+        use Reason::{MemoryBudgetExceeded, TooManyEndedRounds, TooManyOpenRounds, TooManyRounds};
+        let lacks_room = matches!(
+            self.known_reason(),
+            Some(TooManyOpenRounds | TooManyRounds | TooManyEndedRounds | MemoryBudgetExceeded)
+        );
+        self.node_is_overloaded && lacks_room
     }
 
     /// Whether a mirror never serves the round or series, and so cannot tell whether it exists.

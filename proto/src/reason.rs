@@ -115,10 +115,12 @@ reasons! {
         RoundTooLarge = "ROUND_TOO_LARGE", ResourceExhausted;
         /// The round needs more memory than is left. It needs less with a lower `max_pairs`. Clients wait while other rounds are finishing.
         MemoryBudgetExceeded = "MEMORY_BUDGET_EXCEEDED", ResourceExhausted;
-        /// The maximum number of rounds has been reached.
+        /// The maximum number of rounds has been reached. Clients wait while other rounds are being deleted or are expiring.
         TooManyRounds = "TOO_MANY_ROUNDS", ResourceExhausted;
         /// The maximum number of rounds that are Open or Sealed has been reached. Clients wait while those are finishing.
         TooManyOpenRounds = "TOO_MANY_OPEN_ROUNDS", ResourceExhausted;
+        /// The nodes have no memory for the names of more deleted and expired rounds. Clients wait if a name is about to be freed.
+        TooManyEndedRounds = "TOO_MANY_ENDED_ROUNDS", ResourceExhausted;
         /// A key occurs twice in one publication.
         DuplicateKey = "DUPLICATE_KEY", InvalidArgument;
         /// Another worker has already published the key, and the round rejects conflicts.

@@ -271,6 +271,17 @@ pub enum ApiError {
         /// The grant's patterns.
         rounds: String,
     },
+    /// The members have no memory for the names of further ended rounds.
+    #[error(
+        "the cluster keeps the names of {limit} deleted and expired rounds, which is the most that its memory allows; the next \
+         name is freed in {}; start fewer rounds per day, or give the nodes more memory (memory.budget_bytes)",
+        humantime::format_duration(Duration::from_secs(wait.as_secs() + 1))
+    )]
+    TooManyEndedRounds {
+        limit: u64,
+        /// The time until the next name is freed.
+        wait: Duration,
+    },
     /// The caller may not do this.
     #[error("{why}")]
     Forbidden {

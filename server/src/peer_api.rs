@@ -1,6 +1,11 @@
 //! The calls that a node answers on its peer address: the gRPC service `Raft`.
 
-use std::{collections::BTreeSet, pin::Pin, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    io::{self, BufWriter, Write as _},
+    pin::Pin,
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use futures::{Stream, stream};
@@ -284,9 +289,11 @@ fn send_parts(
     mut send: impl FnMut(Part) -> Result<(), TransferError>,
 ) -> Result<(), TransferError> {
     let mut digest = SnapshotDigest::new();
-    for part in snapshot.state.chunks(PART_BYTES) {
-        digest.update_state(part);
-        send(Part::State(Bytes::copy_from_slice(part)))?;
+    let mut state = BufWriter::with_capacity(PART_BYTES, StateWriter { digest: &mut digest, send: &mut send });
+    let is_sent = snapshot.state.write(&mut state).is_ok() && state.flush().is_ok();
+    drop(state);
+    if !is_sent {
+        return Err(TransferError::Receiver);
     }
     let mut count = 0;
     for chunk in chunks {
@@ -300,6 +307,25 @@ fn send_parts(
     }
     let digest = Bytes::copy_from_slice(&digest.finish().0);
     send(Part::End(SnapshotEnd { chunks: count, digest }))
+}
+
+/// Sends what is written to it as parts of a snapshot's state.
+struct StateWriter<'a, F> {
+    digest: &'a mut SnapshotDigest,
+    send: F,
+}
+
+impl<F: FnMut(Part) -> Result<(), TransferError>> io::Write for StateWriter<'_, F> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let part = &bytes[..bytes.len().min(PART_BYTES)];
+        self.digest.update_state(part);
+        (self.send)(Part::State(Bytes::copy_from_slice(part))).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(part.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 fn unreadable_chunk(error: &StorageError) -> Status {

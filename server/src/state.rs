@@ -2,7 +2,7 @@
 //!
 //! [`State::apply`] takes the committed log entries in order and returns the outcome of each: a reply for the proposer,
 //! and the [`Effect`]s that storage carries out together with the applied index. All members that apply the same
-//! entries have the same state ([`State::inspect`]).
+//! entries have the same state ([`Snapshot::digest`]).
 //!
 //! # Invariants
 //! - A rejected entry changes nothing but the clock. (One deliberate exception: a commit that can never succeed drops
@@ -20,6 +20,7 @@ mod apply;
 mod command;
 mod due;
 mod encoding_plan;
+mod ended;
 mod index;
 mod limits;
 mod lists;
@@ -27,6 +28,7 @@ mod lookup;
 mod member;
 mod outcome;
 mod publication;
+mod restore;
 mod revoked;
 mod round;
 mod snapshot;
@@ -41,6 +43,7 @@ pub use apply::{AppliedEntry, PreparedEntry};
 pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange, Pruning};
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed, Seeds};
+pub(crate) use ended::SOON_MS;
 pub use limits::Limits;
 pub(crate) use limits::{MAX_CHUNK_BYTES, MAX_MS};
 use lookup::Lookup;
@@ -48,15 +51,16 @@ pub use member::{Configuration, MemberRecord, MemberState, RaftConfiguration};
 pub(crate) use outcome::MemorySize;
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
 pub use publication::{ChunkKey, CommittedUpload, Publication, StagedUpload, check_pairs};
+pub use restore::{RestoreError, StoredRounds};
 pub use revoked::RevokedEntries;
 pub use round::{
     AgreedEncoding, EncodingProgress, EndCause, Phase, PhaseName, Round, RoundRecord, RoundSecret, Sealing, Storage,
 };
 use serde::{Deserialize, Serialize};
 pub use silhouette_proto::{FIRST_VERSION, Feature, LATEST_VERSION};
-pub use snapshot::RestoreError;
+pub use snapshot::Snapshot;
 pub use spec::{AbsentKeys, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec, ValueType};
-use tombstone::Tombstone;
+use tombstone::Tombstones;
 
 use crate::ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
 
@@ -65,7 +69,7 @@ pub struct State {
     cluster: ClusterRecord,
     /// All rounds but those in `tombstones`.
     rounds: BTreeMap<RoundUid, Round>,
-    tombstones: BTreeMap<RoundUid, Tombstone>,
+    tombstones: Tombstones,
     revoked: RevokedEntries,
     lookup: Lookup,
     /// Volatile: a restored state has applied nothing.
@@ -136,7 +140,7 @@ impl State {
         Self {
             cluster,
             rounds: BTreeMap::new(),
-            tombstones: BTreeMap::new(),
+            tombstones: Tombstones::default(),
             revoked: RevokedEntries::default(),
             lookup: Lookup::default(),
             last_applied: LogIndex(0),
@@ -207,14 +211,14 @@ impl State {
         self.live_round(self.lookup.by_id(id)?)
     }
 
-    /// The deleted or expired round whose name cannot be reused yet.
-    pub fn tombstone(&self, id: &RoundId) -> Option<Cow<'_, Round>> {
-        self.round(self.lookup.by_id(id)?).filter(|round| round.is_ended())
-    }
-
     /// All live rounds, in the order in which they were started: the ones that users see.
     pub fn live_rounds(&self) -> impl Iterator<Item = &Round> {
         self.lookup.live().filter_map(|uid| self.rounds.get(&uid))
+    }
+
+    /// The number of rounds that the cluster has ever started.
+    pub(crate) fn rounds_started(&self) -> u64 {
+        self.cluster.rounds_started
     }
 
     pub fn live_round_count(&self) -> usize {
@@ -231,8 +235,10 @@ impl State {
         self.lookup.unshredded().filter_map(|uid| self.rounds.get(&uid))
     }
 
-    /// The stored rounds with a later revision than this one, in the order of their revisions.
-    pub fn rounds_changed_after(&self, revision: LogIndex) -> impl Iterator<Item = Cow<'_, Round>> {
-        self.lookup.changed_after(revision).filter_map(|uid| self.round(uid))
+    /// The stored rounds with a later revision than this one, in the order of their revisions. Of the tombstones, this has only
+    /// those that the latest entries have made, and none from a disk or a snapshot.
+    pub fn rounds_changed_after(&self, revision: LogIndex) -> impl DoubleEndedIterator<Item = Cow<'_, Round>> {
+        let current = |(revision, uid)| self.round(uid).filter(|round| round.record.revision == revision);
+        self.lookup.changed_after(revision).filter_map(current)
     }
 }

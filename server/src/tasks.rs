@@ -32,6 +32,9 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// How often an idle leader advances cluster time while timers are armed, in milliseconds.
 const TICK_MS: u64 = 1_000;
 
+/// The same while only the names of ended rounds wait to be freed. Without any ticks, each new leader would begin their wait anew.
+const SLOW_TICK_MS: u64 = 60_000;
+
 /// Maximum number of proposals in progress. More would only delay each other.
 const MAX_IN_PROGRESS: usize = 32;
 
@@ -80,7 +83,9 @@ fn due_at(state: &State, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
 
 /// Whether a timer is armed and no entry has advanced cluster time recently. A new leader continues from that time.
 fn is_tick_due(state: &State, now: ClusterTime) -> bool {
-    state.next_deadline().is_some() && state.clock().after(TICK_MS) <= now
+    let is_reuse_due = |until| until <= now || state.clock().after(SLOW_TICK_MS) <= now;
+    let is_armed = state.next_deadline().is_some() || state.next_reuse().is_some_and(is_reuse_due);
+    is_armed && state.clock().after(TICK_MS) <= now
 }
 
 /// Returns when the proposal has been applied, or when it should be checked again.

@@ -5,6 +5,7 @@
 //! the system tests, which need no history.
 
 mod access;
+mod busy_cluster;
 mod graph_workers;
 mod grpc_clients;
 mod hashed_lists;
@@ -67,6 +68,12 @@ macro_rules! latest_tests_with {
 
 mod with_0_8 {
     latest_tests_with!(Released, #[cfg(test)]);
+    tests_with!(
+        Released,
+        #[cfg(test)],
+        busy_cluster::a_burst_of_released_clients_leaves_no_round_half_filled,
+        busy_cluster::many_ended_rounds_survive_an_update_and_going_back,
+    );
 }
 
 mod with_0_7 {

@@ -4,6 +4,7 @@ pub mod alteration;
 pub mod checkers;
 pub mod collector;
 pub mod damage;
+pub mod ended_rounds;
 pub mod faults;
 pub mod forgery;
 pub mod frames;

@@ -76,6 +76,26 @@ async fn a_burst_passes_through_a_teams_share() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_start_waits_at_the_limit_on_all_rounds_while_rounds_are_deleted_or_expire() -> Result<()> {
+    let cluster = Cluster::of(1, with_places(1).number("rounds.max_rounds", 1)).await?;
+    let client = cluster.client_builder().timeout(TIME_LIMIT).build()?;
+    let finish = async |id: &str, spec: &RoundSpec| {
+        let uid = client.start_and_publish(id, spec, "w0", [("key", "1")]).await?.round;
+        client.seal_round(uid).await?;
+        client.wait(uid).await.map(|_| uid)
+    };
+    let kept = finish("kept", &small()).await?;
+    let refusal = refusal_of(&cluster, &small()).await?;
+    assert_eq!((refusal.reason(), refusal.retry_after()), ("TOO_MANY_ROUNDS", None));
+
+    client.delete_round(kept).await?;
+    finish("short-lived", &small().retention(Duration::from_secs(3))).await?;
+    finish("after-its-expiry", &small()).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_refusal_takes_no_log_entry_and_the_command_line_says_why_it_waits() -> Result<()> {
     let cluster = Cluster::of(1, with_places(1)).await?;
     cluster.client()?.start_and_publish("moving", &small(), "w0", [("key", "1")]).await?;

@@ -3,6 +3,7 @@
 //! A slow test that shares its helpers with quick ones stays in their file, in a module that is also named `long`.
 
 mod admission_keeps_memory_within_the_budget;
+mod busy_day;
 mod costs_grow_linearly;
 mod fairness;
 mod garbage_on_every_port;

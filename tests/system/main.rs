@@ -35,6 +35,7 @@ mod configuration_shows_its_sources;
 mod connections_expire_and_rebalance;
 mod divergence_is_never_served;
 mod edges_stay_private;
+mod ended_rounds_are_bounded;
 mod every_build_gives_the_same_server;
 mod graph_workers_agree_before_they_pay;
 mod histories_are_linearizable;

@@ -18,8 +18,8 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 BUILD_MINUTES = 90
-# The simulated year takes 23 minutes on two slow cores.
-RUN_MINUTES = 30
+# The busy day takes 32 minutes, and the simulated year 23 on two slow cores.
+RUN_MINUTES = 40
 # Each failure keeps its nodes' files, so a broken part could fill the disk.
 MAX_FAILURES = 5
 # nextest gives a test ten seconds to end.

@@ -33,7 +33,7 @@ const HEADLINES: [(&str, &str, &str); 10] = [
     (PEERS, "a first lookup in a million pairs: traffic", "a first private lookup in a million pairs: traffic"),
     (PEERS, "a first lookup in 65,536 pairs: traffic", "a first private lookup in 65,536 pairs: traffic"),
     (PEERS, "a further lookup in 65,536 pairs: traffic", "each further one: traffic"),
-    (BUSY_CLUSTER, "throughput, without lookups", "throughput, with 32 rounds of ten workers at once"),
+    (BUSY_CLUSTER, "default rounds: throughput", "peak throughput, with 32 rounds of ten workers who publish and read"),
     (ETCD, "a round of 4 workers with 250 pairs each", "a lone round of 4 workers with 250 pairs each"),
     (ETCD, "the leader is killed, until the next publication is durable", "failover after the leader is killed"),
     (

@@ -12,7 +12,7 @@ use anyhow::{Result, ensure};
 use futures::future::{join_all, try_join_all};
 use serde_json::json;
 use silhouette_client::Series;
-use silhouette_harness::{node::Node, waiting::eventually};
+use silhouette_harness::{cgroup::Cgroup, node::Node, waiting::eventually};
 use silhouette_proto::v1;
 use silhouette_report::{
     parts::CROWDS,
@@ -22,7 +22,7 @@ use tokio::{task::JoinSet, time::sleep};
 
 use crate::{
     lookups::calls_per_second,
-    public_list::{NEEDS_ROOT, PublicList, Quota, look_up},
+    public_list::{NEEDS_ROOT, PublicList, look_up},
     relay::Relay,
     rounds::configuration,
     signed_list::parts,
@@ -101,11 +101,11 @@ async fn overload(report: &mut Report, list: &PublicList) -> Result<()> {
     const COMPLETED: &str = "lookups completed per second while three times the best rate is offered";
     const QUIET: &str = "lookups of a quiet address that fail meanwhile";
     const CLIENTS: usize = 64;
-    let Some(quota) = Quota::create("overload", 250) else {
+    let Ok(quota) = Cgroup::with_millicores("overload", 250) else {
         let not_run = |name| report.add(Row::not_run(CROWDS, name, "", Some(NEEDS_ROOT)));
         return [COMPLETED, QUIET].into_iter().try_for_each(not_run);
     };
-    let mirror = list.start_mirror("overload", quota.configuration()).await?;
+    let mirror = list.start_mirror("overload", quota.confine(configuration())).await?;
     let readers = (0..CLIENTS).map(|_| list.reader(mirror.addresses().client)).collect::<Result<Vec<_>>>()?;
     for reader in &readers {
         look_up(reader.clone(), 0..1).await?;

@@ -13,7 +13,7 @@ use silhouette_report::{
 };
 
 use crate::{
-    busy_cluster::{Afterwards, our_turn},
+    busy_cluster::{our_turn, workers::Workload},
     rounds::{VALUE_BYTES, Workers, configuration, median, medians_in_turns},
 };
 
@@ -23,7 +23,7 @@ const LONE_ROUNDS: usize = 41;
 /// The same guard as for the workloads in bench/release.
 const MAX_PROCESSOR_TIME_RATIO: f64 = 1.25;
 /// The release beside which there are targets.
-const BASELINE: &str = "0.7";
+const BASELINE: &str = "0.8";
 
 /// What both builds did, measured in direct succession.
 struct Measure {
@@ -35,22 +35,27 @@ struct Measure {
 
 /// In the order of the figures that [`take_turns`] returns.
 const MEASURES: [Measure; 6] = [
-    Measure { name: "a lone small round, until it is Ready", unit: "ms", guard: None, target: Some(0.85) },
+    Measure { name: "a lone small round, until it is Ready", unit: "ms", guard: None, target: None },
     Measure {
         name: "32 rounds at once: the nodes' processor time per round",
         unit: "ms",
         guard: Some(MAX_PROCESSOR_TIME_RATIO),
-        target: Some(0.7),
+        target: None,
     },
     Measure {
-        name: "with lookups: the nodes' processor time per round",
+        name: "with default values: the nodes' processor time per round",
+        unit: "ms",
+        guard: Some(MAX_PROCESSOR_TIME_RATIO),
+        target: Some(0.9),
+    },
+    Measure {
+        name: "with queries: the nodes' processor time per round",
         unit: "ms",
         guard: Some(MAX_PROCESSOR_TIME_RATIO),
         target: None,
     },
-    Measure { name: "with lookups: throughput", unit: "rounds/s", guard: None, target: None },
-    Measure { name: "a worker's lookup of six keys, median", unit: "ms", guard: None, target: None },
-    Measure { name: "a worker's lookup of six keys, 99th percentile", unit: "ms", guard: None, target: None },
+    Measure { name: "with queries: throughput", unit: "rounds/s", guard: None, target: None },
+    Measure { name: "with queries: a whole round", unit: "ms", guard: None, target: None },
 ];
 
 /// Compares the servers in two folders.
@@ -81,25 +86,27 @@ pub(crate) async fn measure(report: &mut Report, old: &Path, new: &Path) -> Resu
 async fn take_turns(servers: &[PathBuf; 2], first: usize) -> Result<[[f64; 2]; MEASURES.len()]> {
     let mut clusters = [cluster_of(&servers[0]).await?, cluster_of(&servers[1]).await?];
     let lone = lone_rounds(&clusters).await?;
-    let mut both = async |name, afterwards| {
+    let mut both = async |name, workload| {
         let mut turns = [
-            our_turn(&mut clusters[first], name, afterwards).await?,
-            our_turn(&mut clusters[1 - first], name, afterwards).await?,
+            our_turn(&mut clusters[first], name, workload).await?,
+            our_turn(&mut clusters[1 - first], name, workload).await?,
         ];
         turns.rotate_left(first);
         anyhow::Ok(turns)
     };
-    let (unread, read) = (both("unread", Afterwards::Nothing).await?, both("read", Afterwards::LookUp).await?);
+    let unread = both("unread", Workload::Unread).await?;
+    let default_values = both("default-values", Workload::DefaultValues).await?;
+    let read = both("read", Workload::Queries).await?;
     for cluster in clusters {
         cluster.passed();
     }
     Ok([
         lone,
         unread.map(|turn| turn.milliseconds_per_round),
+        default_values.map(|turn| turn.milliseconds_per_round),
         read.each_ref().map(|turn| turn.milliseconds_per_round),
         read.each_ref().map(|turn| turn.rounds_per_second),
-        read.each_ref().map(|turn| turn.lookup_percentile(50)),
-        read.each_ref().map(|turn| turn.lookup_percentile(99)),
+        read.each_ref().map(|turn| turn.whole_round_milliseconds),
     ])
 }
 
@@ -124,7 +131,7 @@ async fn cluster_of(server: &Path) -> Result<Cluster> {
     Ok(cluster)
 }
 
-/// The first two numbers of a server's version, such as `0.7`.
+/// The first two numbers of a server's version, such as `0.8`.
 fn release_of(server: &Path) -> Result<String> {
     let output = Command::new(server).arg("--version").output();
     let text = String::from_utf8(output.with_context(|| format!("cannot run {}", server.display()))?.stdout)?;

@@ -83,7 +83,7 @@ enum Benchmark {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
     },
-    /// 32 small rounds at once, with private lookups, beside etcd.
+    /// 32 small rounds at once beside etcd, and a burst of twice the throughput.
     BusyCluster {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,

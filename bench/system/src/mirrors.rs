@@ -5,7 +5,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use silhouette_harness::node::Node;
+use silhouette_harness::{cgroup::Cgroup, node::Node};
 use silhouette_proto::v1;
 use silhouette_report::{
     parts::MIRRORS,
@@ -14,7 +14,8 @@ use silhouette_report::{
 
 use crate::{
     lookups::calls_per_second,
-    public_list::{NEEDS_ROOT, PublicList, Quota},
+    public_list::{NEEDS_ROOT, PublicList},
+    rounds::configuration,
     signed_list::parts,
     usage::cpu_seconds,
 };
@@ -28,13 +29,13 @@ pub(crate) async fn measure(report: &mut Report) -> Result<()> {
     const NAME: &str = "lookups per second at four mirrors, each with a quarter of a core";
     const UNIT: &str = "times one mirror's";
     let names = ["first", "second", "third", "fourth"];
-    let Some(quotas) = names.iter().map(|name| Quota::create(name, 250)).collect::<Option<Vec<_>>>() else {
+    let Ok(quotas) = names.iter().map(|name| Cgroup::with_millicores(name, 250)).collect::<Result<Vec<_>>>() else {
         return report.add(Row::not_run(MIRRORS, NAME, UNIT, Some(NEEDS_ROOT)));
     };
     let list = PublicList::publish(KEYS).await?;
     let mut mirrors = Vec::new();
     for (name, quota) in names.iter().zip(&quotas) {
-        mirrors.push(list.start_mirror(name, quota.configuration()).await?);
+        mirrors.push(list.start_mirror(name, quota.confine(configuration())).await?);
     }
     let (mut ratios, mut node_times) = (Vec::new(), Vec::new());
     for turn in 0..TURNS {

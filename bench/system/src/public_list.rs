@@ -1,11 +1,6 @@
-//! A signed list that mirrors serve over TLS to readers without credentials, and quotas for those mirrors.
+//! A signed list that mirrors serve over TLS to readers without credentials.
 
-use std::{
-    fs,
-    net::SocketAddr,
-    path::{Path, PathBuf},
-    process,
-};
+use std::{net::SocketAddr, path::Path};
 
 use anyhow::{Result, ensure};
 use serde_json::json;
@@ -25,7 +20,7 @@ use crate::{
     signed_list::{Publisher, SERIES, hash},
 };
 
-/// The reason in the rows that need a [`Quota`], if there is none.
+/// The reason in the rows that need a cgroup, if this user may not create one.
 pub(crate) const NEEDS_ROOT: &str = "limiting a process needs root";
 
 /// One node with a list.
@@ -109,33 +104,4 @@ pub(crate) async fn look_up(reader: Series, numbers: impl Iterator<Item = u64>) 
     let found = reader.get_many(numbers.map(hash)).mode(Mode::Pir).await?;
     ensure!(found.matched.iter().all(Option::is_some), "a listed key is absent");
     Ok(())
-}
-
-/// A cgroup whose processes share a part of a core, as in a container with a CPU limit. Drop it after them.
-pub(crate) struct Quota(PathBuf);
-
-impl Quota {
-    /// `None` if this user may not create cgroups.
-    pub(crate) fn create(name: &str, millicores: u32) -> Option<Self> {
-        let is_v2 = Path::new("/sys/fs/cgroup/cgroup.controllers").exists();
-        let (root, file) =
-            if is_v2 { ("/sys/fs/cgroup", "cpu.max") } else { ("/sys/fs/cgroup/cpu", "cpu.cfs_quota_us") };
-        let folder = Path::new(root).join(format!("silhouette-bench-{}-{name}", process::id()));
-        fs::create_dir(&folder).ok()?;
-        let quota = Self(folder);
-        // In microseconds, of each 100,000.
-        fs::write(quota.0.join(file), (millicores * 100).to_string()).ok()?;
-        Some(quota)
-    }
-
-    /// The configuration of a server that has the quota from its start, when it counts its cores and starts its threads.
-    pub(crate) fn configuration(&self) -> Configuration {
-        configuration().launched_after(&format!("echo $$ > {}", self.0.join("cgroup.procs").display()))
-    }
-}
-
-impl Drop for Quota {
-    fn drop(&mut self) {
-        fs::remove_dir(&self.0).ok();
-    }
 }

@@ -185,6 +185,14 @@ groups:
         annotations:
           summary: Abandoned rounds leave no room for new ones in cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }}
           runbook_url: MANUAL/operating/troubleshooting.md#rounds-are-refused-or-take-long-to-encode
+      - alert: SilhouetteEndedRoundsNearLimit
+        expr: max by (namespace, silhouette_cluster) (silhouette_rounds_retired / (silhouette_rounds_retired_limit > 0)) > 0.9
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} ends almost as many rounds per day as its memory allows
+          runbook_url: MANUAL/operating/troubleshooting.md#rounds-are-refused-or-take-long-to-encode
       # Nodes of version 0.2 lack the ratio; for them only the 20 days count.
       - alert: SilhouetteCertificateExpires
         expr: >-

@@ -277,7 +277,12 @@ Exit codes:
             Some(Reason::TimedOut) => Self::TimedOut,
             Some(Reason::InvalidArgument | Reason::InvalidKey) => Self::Usage,
             // The nodes have answered all along, although waiting even longer might have helped.
-            Some(Reason::TooManyOpenRounds | Reason::MemoryBudgetExceeded) => Self::Refused,
+            Some(
+                Reason::TooManyOpenRounds
+                | Reason::TooManyRounds
+                | Reason::TooManyEndedRounds
+                | Reason::MemoryBudgetExceeded,
+            ) => Self::Refused,
             _ if retryable => Self::Unreachable,
             _ => Self::Refused,
         }

@@ -11,7 +11,6 @@ use std::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use raft::prelude::{Entry, HardState, SnapshotMetadata};
-use zeroize::Zeroizing;
 
 use super::{
     Network, backpressure,
@@ -131,7 +130,7 @@ impl ApplyThread {
                 shared.counts.count(kind, applied.reply.is_ok());
                 // Logged on every member: index and term identify an entry across members.
                 tracing::debug!(index = index.0, term = entry.term, command = kind, "applied");
-                refused_starts.extend(started_round.filter(|uid| shared.state.read().round(*uid).is_none()));
+                refused_starts.extend(started_round.filter(|uid| !shared.state.read().has_round(*uid)));
                 (command_id(&entry.context), applied)
             };
             for effect in applied.effects {
@@ -208,7 +207,7 @@ impl ApplyThread {
         hard_state: Option<&HardState>,
     ) -> Result<State, StorageError> {
         self.shared.installing.store(true, Ordering::SeqCst);
-        self.shared.store.install_state(&state, &metadata, hard_state)?;
+        self.shared.store.install_state(&self.shared.state.read(), &state, &metadata, hard_state)?;
         let destroyed = self.shared.store.destroy_ended_keys(&state)?;
         self.applied = metadata;
         let previous = {
@@ -242,7 +241,7 @@ impl ApplyThread {
         let mut id = [0; 16];
         getrandom::fill(&mut id).map_err(StorageError::Randomness)?;
         let state = self.shared.state.read();
-        let (contents, chunks) = (Zeroizing::new(state.to_snapshot()), state.chunk_keys());
+        let (contents, chunks) = (state.snapshot(), state.chunk_keys());
         drop(state);
         self.shared.snapshots.offer(OutgoingSnapshot { id, metadata: self.applied.clone(), state: contents, chunks });
         Ok(())

@@ -3,25 +3,25 @@
 
 use std::{
     collections::{BTreeSet, VecDeque},
+    io,
     sync::Arc,
     time::Duration,
 };
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use futures::StreamExt as _;
 use parking_lot::Mutex;
 use raft::prelude::{Message, Snapshot, SnapshotMetadata};
 use silhouette_proto::v1::{
     FetchSnapshotRequest, FetchSnapshotResponse, SnapshotChunk, SnapshotEnd, fetch_snapshot_response::Part,
 };
-use tokio::{task::JoinError, time::error::Elapsed};
+use tokio::{sync::mpsc, task::JoinError, time::error::Elapsed};
 use tonic::Status;
-use zeroize::Zeroizing;
 
 use super::{Network, SnapshotParts};
 use crate::{
     ids::{LogIndex, MemberId},
-    state::{ChunkKey, RestoreError, State},
+    state::{self, ChunkKey, RestoreError, State},
     storage::{StorageError, Store},
     transport::messages::SnapshotDigest,
 };
@@ -38,8 +38,7 @@ pub(crate) struct OutgoingSnapshot {
     pub(crate) id: SnapshotId,
     /// Index, term and configuration.
     pub(crate) metadata: SnapshotMetadata,
-    /// The serialised state, including secrets.
-    pub(crate) state: Zeroizing<Vec<u8>>,
+    pub(crate) state: state::Snapshot,
     pub(crate) chunks: Vec<ChunkKey>,
 }
 
@@ -133,6 +132,8 @@ const WRITE_BATCH_BYTES: usize = 4 << 20;
 /// Maximum number of chunk keys in a request, 56 bytes each, to keep it small. If a member has more chunks, each holds
 /// few bytes.
 const MAX_HELD_KEYS: usize = 100_000;
+/// Number of parts of the state that may wait to be decoded.
+const WAITING_STATE_PARTS: usize = 2;
 /// Error text for a transfer that ended early.
 const END_MISSING: &str = "its end is missing";
 
@@ -168,8 +169,8 @@ impl FetchError {
 
 /// Fetches the snapshot that `announcement` announces.
 ///
-/// The state arrives first, in parts, then the chunks, which go straight to disk under new keys, and finally the
-/// digest. Nothing takes effect until the snapshot is complete.
+/// The state arrives first, in parts that are decoded at once, then the chunks, which go straight to disk under new keys, and
+/// finally the digest. Nothing takes effect until the snapshot is complete.
 ///
 /// `idle` is the maximum time between two parts. Chunks in `on_disk` are not sent again; those that arrive are added to
 /// it. Those among them that are `published` are not even read, so an attempt costs only what has changed.
@@ -193,41 +194,57 @@ pub(super) async fn fetch(
     };
     let parts = network.fetch_snapshot(MemberId(announcement.from), request);
     let parts = tokio::time::timeout(idle, parts).await??;
-    let PartialSnapshot { state, chunks } = stage(parts, store, idle, on_disk).await?;
-    let state =
-        tokio::task::spawn_blocking(move || State::from_snapshot(&state, &BTreeSet::from_iter(chunks))).await??;
+    let (state_parts, arriving) = mpsc::channel(WAITING_STATE_PARTS);
+    let state = tokio::task::spawn_blocking(|| State::from_snapshot(StateReader { arriving, part: Bytes::new() }));
+    let chunks = stage(parts, state_parts, store, idle, on_disk).await?;
+    let state = state.await??;
+    state.check_chunks(&BTreeSet::from_iter(chunks))?;
     Ok(FetchedSnapshot { announcement, state: Box::new(state) })
 }
 
-/// The parts of a snapshot that have arrived.
-struct PartialSnapshot {
-    state: Zeroizing<Vec<u8>>,
-    chunks: Vec<ChunkKey>,
+/// Reads the parts of a state as they arrive. Blocks.
+struct StateReader {
+    arriving: mpsc::Receiver<Bytes>,
+    /// What is left of the latest part.
+    part: Bytes,
 }
 
-/// Receives all parts and writes the chunks to disk, including the last ones before an interruption.
+impl io::Read for StateReader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.part.is_empty() {
+            let Some(part) = self.arriving.blocking_recv() else { return Ok(0) };
+            self.part = part;
+        }
+        (&mut self.part).reader().read(buffer)
+    }
+}
+
+/// Receives all parts and writes the chunks to disk, including the last ones before an interruption. Passes on the parts
+/// of the state, and returns the keys of all chunks.
 async fn stage(
     parts: SnapshotParts,
+    state_parts: mpsc::Sender<Bytes>,
     store: Arc<Store>,
     idle: Duration,
     on_disk: &mut BTreeSet<ChunkKey>,
-) -> Result<PartialSnapshot, FetchError> {
+) -> Result<Vec<ChunkKey>, FetchError> {
     let mut batch = Vec::new();
-    let partial = receive(parts, &store, idle, &mut batch, on_disk).await;
+    let chunks = receive(parts, state_parts, &store, idle, &mut batch, on_disk).await;
     write(&store, batch, on_disk).await?;
-    partial
+    chunks
 }
 
 /// Receives all parts and checks the digest, which also covers chunks that were already on disk, unless the leader has
 /// left them unread. Chunks that have not been written yet are left in `batch`.
 async fn receive(
     mut parts: SnapshotParts,
+    state_parts: mpsc::Sender<Bytes>,
     store: &Arc<Store>,
     idle: Duration,
     batch: &mut Vec<(ChunkKey, Bytes)>,
     on_disk: &mut BTreeSet<ChunkKey>,
-) -> Result<PartialSnapshot, FetchError> {
-    let mut partial = PartialSnapshot { state: Zeroizing::new(Vec::new()), chunks: Vec::new() };
+) -> Result<Vec<ChunkKey>, FetchError> {
+    let mut keys = Vec::new();
     let mut digest = SnapshotDigest::new();
     let mut bytes = 0;
     loop {
@@ -236,13 +253,14 @@ async fn receive(
         match part.ok_or(FetchError::Incomplete("a part is empty"))? {
             Part::State(part) => {
                 digest.update_state(&part);
-                partial.state.extend_from_slice(&part);
+                // If the state cannot be decoded, the digest still has to say whether it was damaged on the way.
+                state_parts.send(part).await.ok();
             }
             Part::Chunk(SnapshotChunk { key, pairs, held, unread }) => {
                 let key = <&[u8; ChunkKey::BYTES]>::try_from(&key[..])
                     .map_err(|_| FetchError::Incomplete("a chunk's key has the wrong length"))?;
                 let key = ChunkKey::from_bytes(key);
-                partial.chunks.push(key);
+                keys.push(key);
                 if held {
                     digest.update_chunk(&key, &if unread { Bytes::new() } else { read(store, key).await? });
                     continue;
@@ -256,13 +274,13 @@ async fn receive(
                 }
             }
             Part::End(SnapshotEnd { chunks, digest: sent }) => {
-                if chunks != partial.chunks.len() as u64 {
+                if chunks != keys.len() as u64 {
                     return Err(FetchError::Incomplete("chunks are missing"));
                 }
                 if sent[..] != digest.finish().0[..] {
                     return Err(FetchError::Incomplete("its digest is wrong"));
                 }
-                return Ok(partial);
+                return Ok(keys);
             }
         }
     }
@@ -337,10 +355,13 @@ mod tests {
             let memory = (16 << 10) + 10 * bytes.len();
             let mut on_disk = BTreeSet::new();
             let parts = stream::iter(parts).boxed();
-            let partial = stage(parts, Arc::clone(&store), Duration::from_mins(1), &mut on_disk);
-            if let Ok(partial) = within(memory, || runtime.block_on(partial)) {
-                prop_assert_eq!(&partial.state[..], state);
-                prop_assert_eq!(&partial.chunks[..], chunks);
+            let (state_parts, arriving) = mpsc::channel(bytes.len() + 1);
+            let staged = stage(parts, state_parts, Arc::clone(&store), Duration::from_mins(1), &mut on_disk);
+            if let Ok(keys) = within(memory, || runtime.block_on(staged)) {
+                let mut received = Vec::new();
+                io::copy(&mut StateReader { arriving, part: Bytes::new() }, &mut received).unwrap();
+                prop_assert_eq!(&received[..], state);
+                prop_assert_eq!(&keys[..], chunks);
             }
             Ok(())
         };

@@ -68,7 +68,7 @@ impl Consensus {
             SnapshotMetadata { index: FIRST_INDEX_AND_TERM, term: FIRST_INDEX_AND_TERM, conf_state: Some(conf_state) };
         let hard_state = HardState { term: FIRST_INDEX_AND_TERM, vote: id.0, commit: FIRST_INDEX_AND_TERM };
         let state = State::bootstrap(cluster.clone(), initial_members, founder, limits);
-        store.install_state(&state, &first, Some(&hard_state))?;
+        store.install_state(&State::empty(state.cluster_id().clone()), &state, &first, Some(&hard_state))?;
         store.become_member(cluster, id, state.version())
     }
 

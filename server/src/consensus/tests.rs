@@ -176,7 +176,7 @@ impl Node {
     fn digest(&self) -> Digest {
         let state = self.consensus().state();
         let chunks: Result<Vec<_>, _> = self.consensus().chunks(state.chunk_keys()).collect();
-        state.inspect(&[7; 32], chunks.unwrap().into_iter())
+        state.snapshot().digest(&[7; 32], chunks.unwrap().into_iter())
     }
 
     fn change(&self, parts: &[(u64, MemberAction)]) -> MembershipChange {

@@ -46,6 +46,7 @@ impl ApiError {
             Self::GrantBudgetExceeded { .. } | Self::WithMemoryAdvice { .. } => Reason::MemoryBudgetExceeded,
             Self::GrantShareExceeded { are_open: true, .. } => Reason::TooManyOpenRounds,
             Self::GrantShareExceeded { are_open: false, .. } => Reason::TooManyRounds,
+            Self::TooManyEndedRounds { .. } => Reason::TooManyEndedRounds,
             Self::Uninitialised => Reason::Uninitialised,
             Self::Removed { .. } => Reason::Removed,
             Self::WrongCluster { .. } | Self::OtherFounding { .. } => Reason::WrongCluster,

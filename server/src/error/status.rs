@@ -83,7 +83,9 @@ impl ApiError {
             Self::MessageTooLarge { limit } => {
                 vec![("limit", limit.to_string()), ("setting", "limits.message_bytes".to_owned())]
             }
-            Self::LookupTooLarge { limit } => vec![("limit", limit.to_string())],
+            Self::LookupTooLarge { limit } | Self::TooManyEndedRounds { limit, .. } => {
+                vec![("limit", limit.to_string())]
+            }
             Self::Revoked { credential } => vec![(REVOKED, (*credential).to_owned())],
             Self::WithMemoryAdvice { refusal, .. } | Self::Passing(refusal) => refusal.metadata(),
             Self::GrantBudgetExceeded { id, bytes, limit, rounds, .. } => vec![

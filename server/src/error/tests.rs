@@ -83,6 +83,7 @@ fn samples() -> Vec<ApiError> {
         ApiError::LookupTooLarge { limit: 4 },
         ApiError::RequestTooSlow { time_limit: Duration::from_secs(30) },
         ApiError::Busy,
+        ApiError::TooManyEndedRounds { limit: 501_079, wait: Duration::from_mins(90) },
         ApiError::Draining,
         ApiError::StorageFailed,
         ApiError::DiskFull { members: vec![MemberId(1), member] },

@@ -6,7 +6,7 @@ mod members;
 mod publish;
 mod report;
 
-use std::{collections::BTreeMap, mem, sync::Arc};
+use std::{borrow::Cow, collections::BTreeMap, mem, sync::Arc};
 
 use parking_lot::Mutex;
 use publish::Decision;
@@ -14,7 +14,7 @@ use silhouette_okvs::public_capacity;
 
 use super::{
     ApplyResult, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers, FieldViolation,
-    Limits, Phase, Publication, Rejection, Reply, Round, RoundSecret, RoundSpec, Sealing, Seeds, State,
+    Limits, Phase, Publication, Rejection, Reply, Round, RoundRecord, RoundSecret, RoundSpec, Sealing, Seeds, State,
     admission::{plain_bytes, reservation},
     encoding_plan::EncodingPlanError,
     index::KeyIndex,
@@ -185,10 +185,7 @@ impl State {
     /// Advances the clock, never back, and frees the names of rounds whose retirement is over.
     fn advance_clock(&mut self, time: ClusterTime, changes: &mut Changes) {
         self.cluster.clock = self.cluster.clock.max(time);
-        while let Some(uid) = self.lookup.next_reusable(self.cluster.clock) {
-            if let Some(round) = self.take_round(uid) {
-                self.lookup.forget(&round);
-            }
+        while let Some(uid) = self.remove_reusable() {
             changes.push(Effect::RemoveRound { uid });
         }
     }
@@ -255,25 +252,24 @@ impl State {
                 Err(Rejection::RoundSpecDiffers { id, fields })
             };
         }
-        if self.round(uid).is_some() {
+        if self.has_round(uid) {
             return Err(Rejection::RoundIdRetired { id });
         }
-        self.check_new_round(&id, &spec)?;
+        self.check_new_round(&id, &spec, self.clock())?;
 
         let limits = self.limits_for(&spec);
         let order = self.cluster.rounds_started;
         self.cluster.rounds_started += 1;
-        let mut round = Round::open(uid, id, spec, order, changes.index, self.clock());
-        round.record.limits = limits;
-        self.rounds.insert(uid, round);
+        let record = RoundRecord { limits, ..RoundRecord::open(uid, id, spec, order, changes.index, self.clock()) };
+        self.rounds.insert(uid, Round::of(record, RoundSecret::default()));
         self.save_phase_change(uid, changes);
         Ok(Reply::Round { uid })
     }
 
-    /// Rejects a round that does not exist yet, unless it can be started. A leader asks this before it proposes the start,
+    /// Rejects a round that does not exist yet, unless it can be started at `now`. A leader asks this before it proposes the start,
     /// so that a refusal takes neither a log entry nor a key.
-    pub(crate) fn check_new_round(&self, id: &RoundId, spec: &RoundSpec) -> Result<(), Rejection> {
-        if self.tombstone(id).is_some() {
+    pub(crate) fn check_new_round(&self, id: &RoundId, spec: &RoundSpec, now: ClusterTime) -> Result<(), Rejection> {
+        if self.is_retired(id, now) {
             return Err(Rejection::RoundIdRetired { id: id.clone() });
         }
         if !self.formed() {
@@ -426,7 +422,7 @@ impl State {
         let is_news = self.round(uid).is_some_and(|round| round.is_shredded() && !round.is_destroyed_by(member));
         if is_news
             && self.configuration().raft.contains(member)
-            && let Some(mut round) = self.take_round(uid)
+            && let Some(mut round) = self.rounds.remove(&uid).or_else(|| self.round(uid).map(Cow::into_owned))
         {
             round.record.destroyed_by.insert(member);
             self.rounds.insert(uid, round);

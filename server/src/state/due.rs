@@ -123,7 +123,7 @@ impl State {
 
     /// When the next timer fires; `None` if none is armed and an idle leader need not log ticks.
     ///
-    /// Retired names need no timer: they are freed when the next entry brings a later time.
+    /// The names of ended rounds do not count, since they need far fewer ticks; see `State::next_reuse`.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
         let expiry = self.lookup.retained().next().map(|(until, _)| until);
         self.unshredded_rounds().filter_map(|round| self.next_deadline_of(round)).chain(expiry).min()

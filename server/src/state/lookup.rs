@@ -1,11 +1,16 @@
 //! Lookup tables for rounds, so that no operation visits all of them. Volatile: they are rebuilt from the rounds.
+//! Tombstones have tables of their own.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use silhouette_proto::series_of;
 
 use super::{Limits, Round};
 use crate::ids::{ClusterTime, LogIndex, RoundId, RoundUid};
+
+/// Number of tombstones that stay listed by revision, so that the tasks which follow the state see their rounds end. A task that falls
+/// further behind finds those rounds missing, as it does after a snapshot.
+const RECENT_TOMBSTONES: usize = 4_096;
 
 #[derive(Debug, Default)]
 pub(super) struct Lookup {
@@ -21,6 +26,8 @@ pub(super) struct Lookup {
     /// Ended and shredded rounds, by the time at which their names may be reused.
     retired: BTreeSet<(ClusterTime, RoundUid)>,
     by_revision: BTreeSet<(LogIndex, RoundUid)>,
+    /// The entries of `by_revision` that belong to tombstones, oldest first.
+    recent_tombstones: VecDeque<(LogIndex, RoundUid)>,
     listings: BTreeMap<RoundUid, Listing>,
     /// The sum of all reservations, each of which may be as large as a `u64`.
     reserved: u128,
@@ -82,12 +89,21 @@ impl Lookup {
         self.reserved -= u128::from(listing.reserved);
     }
 
-    pub(super) fn by_id(&self, id: &RoundId) -> Option<RoundUid> {
-        self.by_id.get(id).copied()
+    /// Removes a round that has become a tombstone from all tables, except that it stays listed by revision for a while.
+    pub(super) fn keep_only_revision(&mut self, round: &Round) {
+        self.forget(round);
+        let listed = (round.record.revision, round.uid());
+        self.by_revision.insert(listed);
+        self.recent_tombstones.push_back(listed);
+        if self.recent_tombstones.len() > RECENT_TOMBSTONES
+            && let Some(oldest) = self.recent_tombstones.pop_front()
+        {
+            self.by_revision.remove(&oldest);
+        }
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = RoundUid> {
-        self.listings.keys().copied()
+    pub(super) fn by_id(&self, id: &RoundId) -> Option<RoundUid> {
+        self.by_id.get(id).copied()
     }
 
     pub(super) fn live(&self) -> impl ExactSizeIterator<Item = RoundUid> {
@@ -101,8 +117,8 @@ impl Lookup {
         self.by_series.range(first..=last).map(|(_, number, uid)| (*number, *uid))
     }
 
-    pub(super) fn changed_after(&self, revision: LogIndex) -> impl Iterator<Item = RoundUid> {
-        self.by_revision.range((LogIndex(revision.0 + 1), RoundUid([0; 16]))..).map(|(_, uid)| *uid)
+    pub(super) fn changed_after(&self, revision: LogIndex) -> impl DoubleEndedIterator<Item = (LogIndex, RoundUid)> {
+        self.by_revision.range((LogIndex(revision.0 + 1), RoundUid([0; 16]))..).copied()
     }
 
     pub(super) fn unshredded(&self) -> impl Iterator<Item = RoundUid> {
@@ -114,9 +130,9 @@ impl Lookup {
         self.retained.iter().copied()
     }
 
-    /// A retired round whose name may be reused.
-    pub(super) fn next_reusable(&self, now: ClusterTime) -> Option<RoundUid> {
-        self.retired.first().filter(|(until, _)| *until <= now).map(|(_, uid)| *uid)
+    /// The ended and shredded round whose name may be reused first, with that time.
+    pub(super) fn next_retired(&self) -> Option<(ClusterTime, RoundUid)> {
+        self.retired.first().copied()
     }
 
     pub(super) fn reserved_bytes(&self) -> u64 {

@@ -286,7 +286,8 @@ pub enum EncodingProgress {
     Failed,
 }
 
-impl Round {
+impl RoundRecord {
+    /// The record of a round that the entry at `index` starts.
     pub(super) fn open(
         uid: RoundUid,
         id: RoundId,
@@ -295,7 +296,7 @@ impl Round {
         index: LogIndex,
         now: ClusterTime,
     ) -> Self {
-        let record = RoundRecord {
+        Self {
             uid,
             id,
             spec,
@@ -312,10 +313,11 @@ impl Round {
             parts: Vec::new(),
             signature_expires_ms: None,
             part_of: None,
-        };
-        Self::of(record, RoundSecret::default())
+        }
     }
+}
 
+impl Round {
     /// A round without its reservation and its index.
     pub(super) fn of(record: RoundRecord, secret: RoundSecret) -> Self {
         let (index, totals, staging) = Default::default();

@@ -1,174 +1,59 @@
-//! Restores the state from stored records, and converts it to and from snapshots.
+//! Converts the state to and from snapshots, and computes its digest.
+//!
+//! A snapshot has the whole record of every ended round, which is several times larger than its tombstone. So snapshots are written
+//! and read as streams, one round at a time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt, io,
+};
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
-use silhouette_proto::chunk_pairs;
-use thiserror::Error;
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{SeqAccess, Visitor},
+    ser::SerializeSeq as _,
+};
 
 use super::{
-    ChunkKey, ClusterRecord, FIRST_VERSION, LATEST_VERSION, Phase, Publication, Round, RoundRecord, RoundSecret, State,
+    ChunkKey, ClusterRecord, FIRST_VERSION, LATEST_VERSION, RestoreError, Round, RoundRecord, RoundSecret, State,
+    StoredRounds, tombstone::Tombstone,
 };
-use crate::ids::{Digest, RoundUid, WorkerName};
-
-/// Why the state cannot be restored from stored records. Each means that the store is damaged or incomplete.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum RestoreError {
-    /// A snapshot cannot be read.
-    #[error("the snapshot cannot be read: {0}")]
-    Malformed(String),
-    /// A later version wrote the snapshot.
-    #[error("the snapshot has format {found}; this binary supports formats up to {LATEST_VERSION}")]
-    Format { found: u32 },
-    /// A round that is not shredded has no secret.
-    #[error("the secret of round {uid} is missing")]
-    SecretMissing { uid: RoundUid },
-    /// A live chunk is missing.
-    #[error("chunk {sequence} of a publication of round {uid} is missing")]
-    ChunkMissing { uid: RoundUid, sequence: u64 },
-    /// A live chunk cannot be read, or repeats a key.
-    #[error("chunk {sequence} of a publication of round {uid} is damaged")]
-    ChunkDamaged { uid: RoundUid, sequence: u64 },
-}
-
-impl RestoreError {
-    /// The round that the error is about, if any.
-    pub fn round(&self) -> Option<RoundUid> {
-        match self {
-            Self::Malformed(_) | Self::Format { .. } => None,
-            Self::SecretMissing { uid } | Self::ChunkMissing { uid, .. } | Self::ChunkDamaged { uid, .. } => Some(*uid),
-        }
-    }
-}
+use crate::ids::Digest;
 
 /// A state without its chunks.
-#[derive(Serialize)]
-struct SnapshotRef<'a> {
-    format: u32,
-    cluster: &'a ClusterRecord,
-    rounds: Vec<(&'a RoundRecord, Option<&'a RoundSecret>)>,
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    revoked: &'a BTreeSet<String>,
-}
-
-/// [`SnapshotRef`], for reading.
-#[derive(Deserialize)]
-struct Snapshot {
+#[derive(Serialize, Deserialize)]
+struct Contents<Rounds> {
     format: u32,
     cluster: ClusterRecord,
-    rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
-    #[serde(default)]
+    rounds: Rounds,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     revoked: BTreeSet<String>,
 }
 
+/// A copy of a state's records, including secrets. It is quick to make, and can be written while the state moves on.
+pub struct Snapshot(Contents<CopiedRounds>);
+
+struct CopiedRounds {
+    /// In the order of their uids.
+    whole: Vec<(RoundRecord, Option<RoundSecret>)>,
+    tombstones: Vec<Tombstone>,
+}
+
 impl State {
-    /// The state without its rounds, as it is stored.
-    pub fn cluster_record(&self) -> &ClusterRecord {
-        &self.cluster
-    }
-
-    /// Restores the state from its records. Every live chunk ([`State::chunk_keys`]) must be among `chunks`, in any
-    /// order; others are ignored.
-    pub fn restore(
-        cluster: ClusterRecord,
-        rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
-        chunks: impl Iterator<Item = (ChunkKey, Bytes)>,
-    ) -> Result<Self, RestoreError> {
-        let (state, damage) = Self::restore_readable(cluster, rounds, chunks)?;
-        damage.into_iter().next().map_or(Ok(state), Err)
-    }
-
-    /// Like [`State::restore`], but tolerates missing and unreadable chunks, and returns an error for each round that
-    /// lacks some. Key conflicts in these rounds are not found, so the state may only be used to take part in Raft.
-    pub fn restore_readable(
-        cluster: ClusterRecord,
-        rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
-        chunks: impl Iterator<Item = (ChunkKey, Bytes)>,
-    ) -> Result<(Self, Vec<RestoreError>), RestoreError> {
-        let state = Self::without_indexes(cluster, rounds)?;
-        let damage = state.take_chunks(chunks);
-        Ok((state, damage))
-    }
-
-    fn without_indexes(
-        cluster: ClusterRecord,
-        rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
-    ) -> Result<Self, RestoreError> {
-        let mut state = Self::of(cluster);
-        for (record, secret) in rounds {
-            let uid = record.uid;
-            let secret = match secret {
-                Some(secret) => secret,
-                None if record.shredded => RoundSecret::default(),
-                None => return Err(RestoreError::SecretMissing { uid }),
-            };
-            let mut round = Round::of(record, secret);
-            round.reserve(&state.cluster.limits);
-            state.lookup.update(&round, &state.cluster.limits);
-            state.rounds.insert(uid, round);
-            state.shrink(uid);
-        }
-        Ok(state)
-    }
-
-    /// Checks that every live chunk is there, and indexes those of open rounds. Returns the first error of each round.
-    fn take_chunks(&self, chunks: impl Iterator<Item = (ChunkKey, Bytes)>) -> Vec<RestoreError> {
-        let mut missing: BTreeMap<ChunkKey, bool> = BTreeMap::new();
-        for round in self.rounds.values() {
-            let open = matches!(round.phase(), Phase::Open);
-            missing.extend(round.chunk_keys().into_iter().map(|key| (key, open)));
-        }
-        let mut bodies = BTreeMap::new();
-        for (key, body) in chunks {
-            if missing.remove(&key) == Some(true) {
-                bodies.insert(key, body);
-            }
-        }
-        let mut damage = BTreeMap::new();
-        for key in missing.keys() {
-            let error = RestoreError::ChunkMissing { uid: key.uid(), sequence: key.sequence() };
-            damage.entry(error.round()).or_insert(error);
-        }
-        for error in self.build_indexes(None, |key| bodies.remove(key)) {
-            damage.entry(error.round()).or_insert(error);
-        }
-        damage.into_values().collect()
-    }
-
-    /// Builds the key indexes of the open rounds, which a state needs before it applies an entry. Returns an error for each
-    /// round with a chunk that `read` does not return, or that is damaged.
-    ///
-    /// The indexes of a `previous` state of the same cluster are taken over, so that only the publications that have changed
-    /// since are read, and no index is in memory twice.
-    pub fn build_indexes(
-        &self,
-        previous: Option<Self>,
-        mut read: impl FnMut(&ChunkKey) -> Option<Bytes>,
-    ) -> Vec<RestoreError> {
-        let mut earlier = previous.map(|previous| previous.rounds).unwrap_or_default();
-        earlier.retain(|uid, earlier| self.live_round(*uid).is_some_and(|round| round.continues(earlier)));
-        let open = self.unshredded_rounds().filter(|round| matches!(round.phase(), Phase::Open));
-        open.filter_map(|round| round.build_index(earlier.remove(&round.uid()), &mut read).err()).collect()
-    }
-
-    /// All records as one message, including secrets but not the chunks.
-    #[expect(clippy::missing_panics_doc, reason = "records hold nothing that does not serialise")]
-    pub fn to_snapshot(&self) -> Vec<u8> {
-        let rounds: Vec<_> = self.rounds().collect();
-        let snapshot = SnapshotRef {
+    /// Copies all records, but not the chunks.
+    pub fn snapshot(&self) -> Snapshot {
+        let copy = |round: &Round| (round.record.clone(), (!round.is_shredded()).then(|| round.secret.clone()));
+        let whole = self.whole_rounds().map(copy).collect();
+        Snapshot(Contents {
             format: self.version(),
-            cluster: &self.cluster,
-            rounds: rounds
-                .iter()
-                .map(|round| (&round.record, (!round.is_shredded()).then_some(&round.secret)))
-                .collect(),
-            revoked: &self.revoked,
-        };
-        rmp_serde::to_vec_named(&snapshot).expect("records hold nothing that does not serialise")
+            cluster: self.cluster.clone(),
+            rounds: CopiedRounds { whole, tombstones: self.tombstones.iter().cloned().collect() },
+            revoked: BTreeSet::clone(&self.revoked),
+        })
     }
 
-    /// Keys of the live chunks: all that a snapshot needs besides [`State::to_snapshot`].
+    /// Keys of the live chunks: all that a member needs besides [`State::snapshot`].
     pub fn chunk_keys(&self) -> Vec<ChunkKey> {
         self.rounds.values().flat_map(Round::chunk_keys).collect()
     }
@@ -179,88 +64,94 @@ impl State {
         self.unshredded_rounds().flat_map(Round::published_chunks).collect()
     }
 
-    /// Restores the state from a snapshot, given the keys of the chunks that came with it. It still needs
+    /// Restores the state from what [`Snapshot::write`] has written. It still needs [`State::check_chunks`] and
     /// [`State::build_indexes`].
-    pub fn from_snapshot(bytes: &[u8], chunks: &BTreeSet<ChunkKey>) -> Result<Self, RestoreError> {
-        let snapshot: Snapshot =
-            rmp_serde::from_slice(bytes).map_err(|error| RestoreError::Malformed(error.to_string()))?;
-        if !(FIRST_VERSION..=LATEST_VERSION).contains(&snapshot.format) {
-            return Err(RestoreError::Format { found: snapshot.format });
+    pub fn from_snapshot(input: impl io::Read) -> Result<Self, RestoreError> {
+        let Contents::<StoredRounds> { format, cluster, rounds, revoked } =
+            rmp_serde::from_read(input).map_err(|error| RestoreError::Malformed(error.to_string()))?;
+        if !(FIRST_VERSION..=LATEST_VERSION).contains(&format) {
+            return Err(RestoreError::Format { found: format });
         }
-        let state = Self::without_indexes(snapshot.cluster, snapshot.rounds)?.with_revoked(snapshot.revoked);
-        match state.chunk_keys().into_iter().find(|key| !chunks.contains(key)) {
+        Ok(Self::without_indexes(cluster, rounds)?.with_revoked(revoked))
+    }
+
+    /// Checks that the chunks that came with a snapshot include all live ones.
+    pub fn check_chunks(&self, chunks: &BTreeSet<ChunkKey>) -> Result<(), RestoreError> {
+        match self.chunk_keys().into_iter().find(|key| !chunks.contains(key)) {
             Some(key) => Err(RestoreError::ChunkMissing { uid: key.uid(), sequence: key.sequence() }),
-            None => Ok(state),
+            None => Ok(()),
         }
     }
 }
 
-impl Round {
-    /// Whether this round is open, and can take over the index of its `earlier` self: no published key has to be removed.
-    fn continues(&self, earlier: &Self) -> bool {
-        let is_kept = |(worker, _)| self.secret.publications.get(worker) == earlier.secret.publications.get(worker);
-        let are_open = [self, earlier].iter().all(|round| matches!(round.phase(), Phase::Open));
-        are_open && !earlier.index.lock().is_incomplete && earlier.published().all(is_kept)
+impl Snapshot {
+    /// Writes the records as one message, in many small writes. The bytes are canonical: maps are sorted, and nothing in them
+    /// depends on how the state came about.
+    pub fn write(&self, mut output: impl io::Write) -> Result<(), rmp_serde::encode::Error> {
+        rmp_serde::encode::write_named(&mut output, &self.0)
     }
 
-    /// Builds the key index of an open round from its chunks, and from the index of an `earlier` self that it continues.
-    fn build_index(
-        &self,
-        earlier: Option<Self>,
-        read: &mut impl FnMut(&ChunkKey) -> Option<Bytes>,
-    ) -> Result<(), RestoreError> {
-        let (uid, publications, mut index) = (self.uid(), &self.secret.publications, self.index.lock());
-        let mut indexed = BTreeMap::new();
-        if let Some(earlier) = earlier {
-            *index = std::mem::take(&mut *earlier.index.lock());
-            indexed = earlier.secret.publications;
-        }
-        let has_changed = |worker: &WorkerName| indexed.get(worker) != publications.get(worker);
-        indexed.keys().filter(|worker| has_changed(worker)).for_each(|worker| index.unstage(worker));
-        index.is_incomplete = true;
-        for (worker, publication) in publications.iter().filter(|(worker, _)| has_changed(worker)) {
-            let (upload, chunks) = publication.chunks();
-            for (sequence, key) in (0..).zip(ChunkKey::all(uid, worker, upload, chunks)) {
-                let body = read(&key).ok_or(RestoreError::ChunkMissing { uid, sequence })?;
-                let damaged = || RestoreError::ChunkDamaged { uid, sequence };
-                let pairs = chunk_pairs(&body).collect::<Result<Vec<_>, _>>().map_err(|_| damaged())?;
-                index.stage(worker, sequence == 0, body.clone(), &pairs).map_err(|_| damaged())?;
-            }
-            if matches!(publication, Publication::Published(_)) {
-                index.publish(worker);
-            }
-        }
-        index.is_incomplete = false;
-        Ok(())
-    }
-}
-
-impl State {
     /// BLAKE3, keyed by `key`, of the whole replicated state. `chunks` are those of [`State::chunk_keys`], in any
     /// order.
     ///
     /// Members at the same applied index have the same digest. Use a fresh key each time, so that the digest cannot be
     /// used later to test guesses.
-    pub fn inspect(&self, key: &[u8; 32], chunks: impl Iterator<Item = (ChunkKey, Bytes)>) -> Digest {
-        // Snapshots are canonical: maps are sorted, and nothing in them depends on how the state came about.
-        Self::inspect_snapshot(&self.to_snapshot(), key, chunks)
-    }
-
-    /// Like [`State::inspect`], for a state that [`State::to_snapshot`] has serialised.
-    pub fn inspect_snapshot(
-        snapshot: &[u8],
-        key: &[u8; 32],
-        chunks: impl Iterator<Item = (ChunkKey, Bytes)>,
-    ) -> Digest {
+    #[expect(clippy::missing_panics_doc, reason = "records hold nothing that does not serialise")]
+    pub fn digest(&self, key: &[u8; 32], chunks: impl Iterator<Item = (ChunkKey, Bytes)>) -> Digest {
         let chunks: BTreeMap<ChunkKey, blake3::Hash> =
             chunks.map(|(at, body)| (at, blake3::keyed_hash(key, &body))).collect();
-        let mut hasher = blake3::Hasher::new_keyed(key);
-        hasher.update(&(snapshot.len() as u64).to_le_bytes());
-        hasher.update(snapshot);
+        // Buffered, since BLAKE3 is slow on short inputs.
+        let absorb = |hasher: &mut blake3::Hasher| {
+            self.write(io::BufWriter::new(hasher)).expect("records hold nothing that does not serialise");
+        };
+        // The length comes first, so it takes a pass of its own.
+        let (mut counter, mut hasher) = (blake3::Hasher::new(), blake3::Hasher::new_keyed(key));
+        absorb(&mut counter);
+        hasher.update(&counter.count().to_le_bytes());
+        absorb(&mut hasher);
         for (at, body) in chunks {
             hasher.update(&at.to_bytes());
             hasher.update(body.as_bytes());
         }
         Digest(*hasher.finalize().as_bytes())
+    }
+}
+
+/// A list of all records with their secrets, in the order of their uids.
+impl Serialize for CopiedRounds {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut list = serializer.serialize_seq(Some(self.whole.len() + self.tombstones.len()))?;
+        let mut tombstones: Vec<_> = self.tombstones.iter().collect();
+        tombstones.sort_unstable_by_key(|tombstone| tombstone.uid);
+        let mut whole = self.whole.iter().peekable();
+        for tombstone in tombstones {
+            while let Some(round) = whole.next_if(|(record, _)| record.uid < tombstone.uid) {
+                list.serialize_element(round)?;
+            }
+            list.serialize_element(&(tombstone.to_record(), None::<RoundSecret>))?;
+        }
+        whole.try_for_each(|round| list.serialize_element(round))?;
+        list.end()
+    }
+}
+
+impl<'de> Deserialize<'de> for StoredRounds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(Self::default())
+    }
+}
+
+impl<'de> Visitor<'de> for StoredRounds {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a list of rounds")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<Self, A::Error> {
+        while let Some((record, secret)) = list.next_element()? {
+            self.add(record, secret);
+        }
+        Ok(self)
     }
 }

@@ -265,6 +265,10 @@ impl Batch<'_> {
         self.writes.delete_range_cf(&self.database.family(family), from, to);
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.writes.size_in_bytes()
+    }
+
     /// Writes without waiting for the disk. A later synced write makes this one durable too, in order.
     pub(super) fn write(self) -> Result<(), StorageError> {
         if self.writes.size_in_bytes() >= BULK_BYTES {

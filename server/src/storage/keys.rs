@@ -218,6 +218,14 @@ impl Keyring {
         self.erase(rounds, |states, uid| states.remove(&uid))
     }
 
+    /// Keeps this process from creating the keys of these rounds. Returns those whose keys exist, and have yet to be destroyed.
+    pub(super) fn remember_destroyed(&self, mut rounds: Vec<RoundUid>) -> Vec<RoundUid> {
+        let mut states = self.states.write();
+        states.reserve(rounds.len());
+        rounds.retain(|uid| matches!(states.entry(*uid).or_insert(KeyState::Destroyed), KeyState::Present(_)));
+        rounds
+    }
+
     /// Stops remembering that a key was destroyed. Its round must have ended so long ago that no pairs can still arrive.
     pub(super) fn forget_destroyed(&self, uid: RoundUid) {
         let mut states = self.states.write();

@@ -1,7 +1,7 @@
 //! The replicated state on disk: a cluster record, a record and an encrypted secret per round, encrypted chunks, and
 //! the index up to which all of it was applied.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem};
 
 use bytes::Bytes;
 use prost011::Message as _;
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     ids::{ClusterId, LogIndex, RoundUid, Term, WorkerName},
-    state::{ChunkKey, ClusterRecord, Feature, Round, RoundRecord, RoundSecret, State},
+    state::{ChunkKey, ClusterRecord, Feature, Round, RoundRecord, RoundSecret, State, StoredRounds},
 };
 
 /// Key of the cluster record.
@@ -33,6 +33,8 @@ const REVOKED: &[u8] = b"revoked";
 
 /// Prefix of the keys of round records.
 const ROUND: &[u8] = b"round/";
+/// The first key after all of those.
+const AFTER_ROUNDS: &[u8] = b"round0";
 
 /// Prefix of the keys of round secrets.
 const SECRET: &[u8] = b"secret/";
@@ -40,6 +42,9 @@ const SECRET: &[u8] = b"secret/";
 /// First byte of a round's record. It lets recovery work without decoding the rest.
 const LIVE: u8 = 0;
 const SHREDDED: u8 = 1;
+
+/// Bytes of tombstones per write, while a new member installs its first snapshot.
+const TOMBSTONE_BATCH_BYTES: usize = 1 << 20;
 
 /// Changes of the replicated state that are written atomically.
 pub(crate) struct StateBatch<'a> {
@@ -76,13 +81,10 @@ impl StateBatch<'_> {
 
     /// Stores a round's record and, unless it was shredded, its encrypted secret.
     pub(crate) fn save_round(&mut self, uid: RoundUid, round: &Round) -> Result<(), StorageError> {
-        let shredded = round.is_shredded();
-        let mut record = vec![if shredded { SHREDDED } else { LIVE }];
-        record.extend_from_slice(&encode("round", &round.record)?);
-        self.batch.put(Family::Rounds, &[ROUND, &uid.0].concat(), &record);
+        self.put_record(&round.record)?;
         self.delete_journal(uid);
         let location = [SECRET, &uid.0].concat();
-        if shredded {
+        if round.is_shredded() {
             self.batch.delete(Family::Rounds, &location);
             return Ok(());
         }
@@ -101,6 +103,13 @@ impl StateBatch<'_> {
             return self.save_round(uid, round);
         }
         self.put_secret(uid, &self.store.journals.add(uid), &Page::of(round, workers))
+    }
+
+    fn put_record(&mut self, record: &RoundRecord) -> Result<(), StorageError> {
+        let mut stored = vec![if record.shredded { SHREDDED } else { LIVE }];
+        stored.extend_from_slice(&encode("round", record)?);
+        self.batch.put(Family::Rounds, &[ROUND, &record.uid.0].concat(), &stored);
+        Ok(())
     }
 
     fn put_secret(&mut self, uid: RoundUid, location: &[u8], secret: &impl Serialize) -> Result<(), StorageError> {
@@ -180,15 +189,16 @@ impl Store {
         let applied = SnapshotMetadata::decode(&applied[..]).map_err(StorageError::damaged("applied index"))?;
         let missing = || StorageError::Damaged { record: "cluster record", why: "it is missing".to_owned() };
         let record = decode("cluster record", &database.get(Family::Rounds, CLUSTER)?.ok_or_else(missing)?)?;
-        let mut rounds = Vec::new();
+        let mut rounds = StoredRounds::default();
         self.journals.clear();
-        for (uid, shredded, record) in round_records(database)? {
+        for stored in round_records(database) {
+            let (uid, shredded, record) = stored?;
             let mut record: RoundRecord = decode("round", &record)?;
             let mut secret = if shredded { None } else { self.read_secret(uid, &[SECRET, &uid.0].concat())? };
             if let Some(secret) = &mut secret {
                 self.replay_journal(&mut record, secret)?;
             }
-            rounds.push((record, secret));
+            rounds.add(record, secret);
         }
         let (state, damage) = self.restore_state(record, rounds)?;
         let revoked = database.get(Family::Rounds, REVOKED)?.map(|stored| decode("revocations", &stored));
@@ -206,12 +216,10 @@ impl Store {
     fn restore_state(
         &self,
         record: ClusterRecord,
-        rounds: Vec<(RoundRecord, Option<RoundSecret>)>,
+        rounds: StoredRounds,
     ) -> Result<(State, Option<Fence>), StorageError> {
-        let keys = rounds.iter().flat_map(|(record, secret)| secret.iter().map(|secret| (record.uid, secret)));
-        let keys: Vec<_> = keys.flat_map(|(uid, secret)| secret.chunk_keys(uid)).collect();
         let mut reader = TolerantReader::of(self);
-        let readable = keys.into_iter().filter_map(|key| Some((key, reader.read(&key)?)));
+        let readable = rounds.chunk_keys().into_iter().filter_map(|key| Some((key, reader.read(&key)?)));
         let restored = State::restore_readable(record, rounds, readable);
         let (state, damage) = restored.map_err(|error| StorageError::State(error.to_string()))?;
         Ok((state, reader.finish(&damage)?))
@@ -225,18 +233,33 @@ impl Store {
         reader.finish(&damage)
     }
 
-    /// Replaces the whole replicated state and empties the log in one synced write.
+    /// Replaces the `stored` state with another one, and empties the log. Both take effect with one synced write.
+    ///
+    /// The records of all tombstones would make that write very large, so it leaves out those that are stored already.
     pub(crate) fn install_state(
         &self,
+        stored: &State,
         state: &State,
         applied: &SnapshotMetadata,
         hard_state: Option<&HardState>,
     ) -> Result<(), StorageError> {
         let mut contents = self.state_batch();
-        contents.batch.delete_range(Family::Rounds, b"", &[0xff]);
+        // Without an applied index, no release loads the records of rounds. So a new member may write tombstones in advance.
+        let is_new = applied_index(self.database())? == LogIndex(0);
+        contents.batch.delete_range(Family::Rounds, b"", if is_new { AFTER_ROUNDS } else { ROUND });
+        contents.batch.delete_range(Family::Rounds, AFTER_ROUNDS, &[0xff]);
+        for uid in stored.round_uids().filter(|uid| !state.has_round(*uid)) {
+            contents.batch.delete(Family::Rounds, &[ROUND, &uid.0].concat());
+        }
+        for record in state.tombstones_since(stored) {
+            contents.put_record(&record)?;
+            if is_new && contents.batch.bytes() >= TOMBSTONE_BATCH_BYTES {
+                mem::replace(&mut contents, self.state_batch()).batch.write()?;
+            }
+        }
         self.journals.clear();
-        for round in state.rounds() {
-            contents.save_round(round.record.uid, &round)?;
+        for round in state.whole_rounds() {
+            contents.save_round(round.uid(), round)?;
         }
         contents.save_revoked(state)?;
         let (index, term) = (LogIndex(applied.index), Term(applied.term));
@@ -283,17 +306,18 @@ impl Store {
 }
 
 /// The uid, whether it is shredded, and the encoded record of every stored round.
-pub(super) fn round_records(database: &Database) -> Result<Vec<(RoundUid, bool, Vec<u8>)>, StorageError> {
-    let mut rounds = Vec::new();
-    for record in database.scan(Family::Rounds, ROUND) {
+pub(super) fn round_records(
+    database: &Database,
+) -> impl Iterator<Item = Result<(RoundUid, bool, Vec<u8>), StorageError>> {
+    let records = database.scan(Family::Rounds, ROUND);
+    let records = records.take_while(|record| !matches!(record, Ok((key, _)) if !key.starts_with(ROUND)));
+    records.map(|record| {
         let (key, value) = record?;
-        let Some(uid) = key.strip_prefix(ROUND) else { break };
-        let uid = RoundUid::try_from(uid).map_err(StorageError::damaged("round"))?;
+        let uid = RoundUid::try_from(&key[ROUND.len()..]).map_err(StorageError::damaged("round"))?;
         let damaged = || StorageError::Damaged { record: "round", why: "it is empty".to_owned() };
         let (&mark, record) = value.split_first().ok_or_else(damaged)?;
-        rounds.push((uid, mark == SHREDDED, record.to_vec()));
-    }
-    Ok(rounds)
+        Ok((uid, mark == SHREDDED, record.to_vec()))
+    })
 }
 
 /// Index up to which the state was applied; 0 before the first entry.

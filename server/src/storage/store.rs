@@ -306,11 +306,11 @@ impl Store {
         let held = self.keyring.held();
         let ended: Vec<RoundUid> =
             held.into_iter().filter(|uid| state.round(*uid).is_none_or(|round| round.is_shredded())).collect();
-        let (shredded, unknown): (Vec<_>, Vec<_>) = ended.iter().partition(|uid| state.round(**uid).is_some());
+        let (shredded, unknown): (Vec<_>, Vec<_>) = ended.iter().partition(|uid| state.has_round(**uid));
         self.keyring.destroy(&shredded)?;
         self.keyring.discard(&unknown)?;
         ended.iter().try_for_each(|uid| self.reclaim_chunks(*uid))?;
-        let forgotten = self.keyring.destroyed().into_iter().filter(|uid| state.round(*uid).is_none());
+        let forgotten = self.keyring.destroyed().into_iter().filter(|uid| !state.has_round(*uid));
         forgotten.for_each(|uid| self.keyring.forget_destroyed(uid));
         Ok(!ended.is_empty())
     }
@@ -318,12 +318,15 @@ impl Store {
     /// Finishes interrupted shreds, and removes the keys of rounds that were never started.
     fn recover(&self) -> Result<(), StorageError> {
         let applied = replica::applied_index(&self.database)?;
-        let rounds = replica::round_records(&self.database)?;
+        let (mut shredded, mut unshredded) = (Vec::new(), Vec::new());
+        for stored in replica::round_records(&self.database) {
+            let (uid, is_shredded, _) = stored?;
+            if is_shredded { shredded.push(uid) } else { unshredded.push(uid) }
+        }
         let in_log = self.log.rounds();
         let ended = self.keyring.held().into_iter().filter(|uid| {
-            let known = rounds.iter().any(|(known, shredded, _)| known == uid && !shredded);
             let is_unapplied = in_log.get(uid).is_some_and(|last| *last > applied);
-            !known && !is_unapplied
+            !unshredded.contains(uid) && !is_unapplied
         });
         let ended: Vec<RoundUid> = ended.collect();
         if let Some(last) = ended.iter().filter_map(|uid| in_log.get(uid)).max() {
@@ -337,8 +340,8 @@ impl Store {
             batch.write_synced()?;
         }
         self.keyring.discard(&ended)?;
-        let shredded: Vec<_> = rounds.into_iter().filter_map(|(uid, shredded, _)| shredded.then_some(uid)).collect();
-        self.keyring.destroy(&shredded)
+        // Nearly all of these keys are long gone, and need no visit to the disk.
+        self.keyring.destroy(&self.keyring.remember_destroyed(shredded))
     }
 
     /// Makes every write fail from now on, as a full disk does.

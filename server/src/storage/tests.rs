@@ -4,6 +4,7 @@
 
 mod content;
 mod damage;
+mod tombstones;
 mod written_once;
 
 use std::{
@@ -15,7 +16,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use content::{SECRET, chunk, chunk_key, command, entry, start, state_with_secret, uid};
+use content::{SECRET, chunk, chunk_key, command, empty_state, entry, start, state_with_secret, uid};
 use raft::prelude::{Entry, HardState, SnapshotMetadata};
 
 use super::{Identity, StorageError, Store, StoredState, store::write_error};
@@ -34,6 +35,13 @@ fn indices(entries: &[Entry]) -> Vec<(u64, u64)> {
 
 fn applied(index: u64) -> SnapshotMetadata {
     SnapshotMetadata { index, term: 1, ..SnapshotMetadata::default() }
+}
+
+/// All records of a state, to compare it with another.
+fn records(state: &State) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    state.snapshot().write(&mut bytes).unwrap();
+    bytes
 }
 
 /// Whether a file below `directory` contains `bytes`.
@@ -108,7 +116,7 @@ fn secrets_are_in_no_file_and_read_back() {
     assert_eq!(chunks.unwrap()[&chunk_key(1)], chunk());
     let StoredState { state, applied: metadata, .. } = store.load_state(&"test".parse().unwrap()).unwrap();
     assert_eq!(metadata.index, 2);
-    assert_eq!(state.to_snapshot(), state_with_secret().to_snapshot());
+    assert_eq!(records(&state), records(&state_with_secret()));
 }
 
 #[test]
@@ -117,7 +125,7 @@ fn state_and_applied_index_are_written_together_or_not_at_all() {
     {
         let store = open(directory.path());
         let state = state_with_secret();
-        store.install_state(&state_without_round(), &applied(1), None).unwrap();
+        store.install_state(&empty_state(), &state_without_round(), &applied(1), None).unwrap();
         let mut batch = store.state_batch();
         batch.put_chunk(&chunk_key(1), &chunk()).unwrap();
         batch.save_round(uid(1), state.live_round(uid(1)).unwrap()).unwrap();
@@ -198,7 +206,9 @@ fn installing_a_snapshot_replaces_state_and_log_at_once() {
         store.log().append(&[entry(1, 1, &start(2)), entry(2, 1, &command(2))], None).unwrap();
         store.stage_chunks(&[(chunk_key(1), chunk())]).unwrap();
         let state = state_with_secret();
-        store.install_state(&state, &applied(10), Some(&HardState { term: 3, vote: 0, commit: 10 })).unwrap();
+        store
+            .install_state(&empty_state(), &state, &applied(10), Some(&HardState { term: 3, vote: 0, commit: 10 }))
+            .unwrap();
         assert!(store.destroy_ended_keys(&state).unwrap(), "round 2 is not in the snapshot");
         assert!(!store.has_round_key(uid(2)));
     }
@@ -207,7 +217,7 @@ fn installing_a_snapshot_replaces_state_and_log_at_once() {
     assert_eq!(store.log().hard_state().unwrap().term, 3);
     let StoredState { state, applied: metadata, .. } = store.load_state(&"test".parse().unwrap()).unwrap();
     assert_eq!(metadata.index, 10);
-    assert_eq!(state.to_snapshot(), state_with_secret().to_snapshot());
+    assert_eq!(records(&state), records(&state_with_secret()));
 }
 
 #[test]
@@ -288,7 +298,7 @@ fn a_read_only_directory_has_its_own_error() {
 fn a_state_of_another_cluster_is_not_loaded() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
-    store.install_state(&state_without_round(), &applied(1), None).unwrap();
+    store.install_state(&empty_state(), &state_without_round(), &applied(1), None).unwrap();
     let loaded = store.load_state(&"other".parse().unwrap());
     assert!(matches!(loaded, Err(StorageError::OtherIdentity { .. })));
 }

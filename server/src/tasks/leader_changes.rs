@@ -216,7 +216,7 @@ impl Cluster {
             self.time_with_leader
         );
         let digests: Vec<Digest> =
-            self.members.iter().map(|member| member.inspect(&[0; 32], std::iter::empty())).collect();
+            self.members.iter().map(|member| member.snapshot().digest(&[0; 32], std::iter::empty())).collect();
         assert!(digests.iter().all(|digest| *digest == digests[0]), "{scenario:?}");
         assert!(self.lead(2).iter().all(|entry| matches!(entry.command, Command::Tick | Command::Shred { .. })));
     }

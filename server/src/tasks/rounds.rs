@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use crate::{
     consensus::Consensus,
     ids::{ClusterTime, LogIndex, RoundUid},
-    state::{Phase, State},
+    state::{Phase, PhaseName, State},
     telemetry::Metrics,
 };
 
@@ -60,12 +60,14 @@ enum Change {
     },
 }
 
-/// The phase of each round at the last check.
+/// The phase of each live round at the last check.
 #[derive(Debug, Default)]
 struct PhaseTracker {
     rounds: BTreeMap<RoundUid, (&'static str, u32)>,
     /// The latest revision of any round that has been seen.
     revision: LogIndex,
+    /// The number of rounds that had been started by the last check.
+    started: u64,
 }
 
 impl PhaseTracker {
@@ -82,6 +84,13 @@ impl PhaseTracker {
         for round in state.rounds_changed_after(self.revision) {
             self.revision = round.record.revision;
             let (phase, reseal) = (round.phase().name().as_str(), round.reseal());
+            if round.is_ended() {
+                // It changes again when it is shredded.
+                if self.rounds.remove(&round.uid()).is_some() || round.record.order >= self.started {
+                    changes.push(Change::Entered { phase });
+                }
+                continue;
+            }
             let before = self.rounds.insert(round.uid(), (phase, reseal));
             if before == Some((phase, reseal)) {
                 continue;
@@ -107,9 +116,11 @@ impl PhaseTracker {
                 Phase::Open | Phase::Sealed(_) | Phase::Ready(_) | Phase::Ended { .. } => {}
             }
         }
-        // This scans all rounds, so it waits until half of them are gone.
-        if self.rounds.len() > 2 * state.round_count() {
-            self.rounds.retain(|uid, _| state.round(*uid).is_some());
+        self.started = state.rounds_started();
+        // A snapshot does not list the rounds that have ended.
+        if self.rounds.len() > state.live_round_count() {
+            let ended = self.rounds.extract_if(.., |uid, _| state.live_round(*uid).is_none());
+            changes.extend(ended.map(|_| Change::Entered { phase: PhaseName::Ended.as_str() }));
         }
         changes
     }
@@ -137,6 +148,22 @@ mod tests {
         assert_eq!(tracker.follow(&scenario.state), [Change::Entered { phase: "ready" }, ready]);
         scenario.apply(Command::Shred { uid });
         assert_eq!(tracker.follow(&scenario.state), []);
+    }
+
+    #[test]
+    fn an_ended_round_is_counted_once_and_then_forgotten() {
+        let mut scenario = Scenario::new();
+        let seen = scenario.open(1);
+        let mut tracker = PhaseTracker::of(&scenario.state);
+        let unseen = scenario.open(2);
+        for uid in [seen, unseen] {
+            scenario.apply(Command::DeleteRound { uid });
+        }
+        assert_eq!(tracker.follow(&scenario.state), [Change::Entered { phase: "ended" }; 2]);
+        for uid in [seen, unseen] {
+            scenario.apply(Command::Shred { uid });
+        }
+        assert_eq!((tracker.follow(&scenario.state), tracker.rounds), (vec![], [].into()));
     }
 
     #[test]

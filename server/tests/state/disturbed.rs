@@ -8,7 +8,7 @@ use silhouette_server::{
     state::{ClusterRecord, Command, Entry, RoundRecord, RoundSecret},
 };
 
-use crate::machine::{Machine, append, spec, uid};
+use crate::machine::{Machine, all_rounds, append, spec, uid};
 
 /// Serde allocates up to a mebibyte for a list before it reads the items, and these records have nested lists.
 const MEMORY_BYTES: usize = 3 << 20;
@@ -46,8 +46,8 @@ fn machine() -> Machine {
 fn a_corrupted_cluster_or_round_record_is_refused_or_survives_a_round_trip() {
     let machine = machine();
     check::<ClusterRecord>([machine.cluster_record().clone()]);
-    check::<RoundRecord>(machine.rounds().map(|round| round.record.clone()));
-    check::<RoundSecret>(machine.rounds().map(|round| round.secret.clone()));
+    check::<RoundRecord>(all_rounds(&machine).map(|round| round.record.clone()));
+    check::<RoundSecret>(all_rounds(&machine).map(|round| round.secret.clone()));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use silhouette_server::{
     state::{Command, Due, PhaseName, Rejection, Reply, RoundSpec},
 };
 
-use crate::machine::{Machine, encoded, spec, uid};
+use crate::machine::{Machine, encoded, snapshot_bytes, spec, uid};
 
 const RETENTION_MS: u64 = 1_000;
 
@@ -88,7 +88,7 @@ fn a_hashed_round_needs_version_six_and_ordinary_rounds_are_stored_as_before() {
     assert_eq!(spec(1).differences(&hashed()), ["hashed"]);
     let mut machine = Machine::latest_cluster();
     encode(&mut machine, 1, spec(1));
-    let snapshot = String::from_utf8_lossy(&machine.to_snapshot()).into_owned();
+    let snapshot = String::from_utf8_lossy(&snapshot_bytes(&machine)).into_owned();
     assert!(snapshot.contains("daily/1"));
     for field in ["hashed", "manifest", "parts", "part_of", "signature"] {
         assert!(!snapshot.contains(field), "{field}");

@@ -1,4 +1,4 @@
-//! What large rounds cost while the state is locked or a member catches up, and what many ended rounds cost.
+//! What large rounds cost while the state is locked or a member catches up.
 
 use silhouette_fuzz::within;
 use silhouette_server::{
@@ -6,7 +6,7 @@ use silhouette_server::{
     state::{ChunkKey, Command, Entry, Rejection, Reply},
 };
 
-use crate::machine::{Machine, append, commit, round_id, spec, uid, upload, worker};
+use crate::machine::{Machine, append, commit, snapshot_bytes, spec, uid, upload, worker};
 
 const PAIRS: usize = 1_000;
 
@@ -30,9 +30,9 @@ fn the_step_that_locks_the_state_visits_no_pair_and_no_chunk() {
     let abort = Command::AbortPublication { uid: uid(1), worker: worker("ann"), upload: upload(1), idle_since };
     let start_over = append(1, "ann", 2, 0, &[("other", "value")]);
     for command in [commit, abort, start_over, Command::DeleteRound { uid: uid(1) }] {
-        let (mut state, before) = (machine.copy(), machine.to_snapshot());
+        let (mut state, before) = (machine.copy(), snapshot_bytes(&machine));
         let prepared = state.prepare(Entry { time: machine.now, command });
-        assert_eq!(state.to_snapshot(), before, "readers see nothing of a prepared entry");
+        assert_eq!(snapshot_bytes(&state), before, "readers see nothing of a prepared entry");
         let applied = within(8 << 10, || state.apply_prepared(LogIndex(1_000), prepared)).finish();
         assert!(applied.reply.is_ok() && !applied.effects.is_empty(), "{applied:?}");
     }
@@ -77,19 +77,4 @@ fn the_index_of_a_member_with_other_publications_is_not_taken_over() {
     machine.send_snapshot_to(Some(diverged.copy()));
     assert!(matches!(machine.publish(1, "bob", 1, &[("right", "2")]), Err(Rejection::KeyConflict { .. })));
     machine.publish(1, "bob", 2, &[("wrong", "2")]).unwrap();
-}
-
-#[test]
-fn an_ended_round_takes_a_few_hundred_bytes_of_memory() {
-    let machine = Machine::cluster();
-    let mut state = machine.copy();
-    within(200 * 800, || {
-        for (index, number) in (100..).zip(0..200) {
-            let start = Command::StartRound { uid: uid(number), id: round_id(number), spec: spec(1) };
-            for command in [start, Command::DeleteRound { uid: uid(number) }, Command::Shred { uid: uid(number) }] {
-                state.apply(LogIndex(index), Entry { time: machine.now, command }).reply.unwrap();
-            }
-        }
-    });
-    assert_eq!((state.round_count(), state.live_round_count()), (200, 0));
 }

@@ -363,5 +363,5 @@ fn changed_rounds_are_found_without_visiting_the_others() {
     }
     assert_eq!(changed(&machine), [uid(2), uid(1)]);
     machine.replace_from_snapshot();
-    assert_eq!(changed(&machine), [uid(2), uid(1)]);
+    assert_eq!(changed(&machine), [uid(2)], "a restored state lists no tombstones");
 }

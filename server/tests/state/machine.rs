@@ -1,6 +1,10 @@
 //! A state machine with a disk that carries out its effects as storage does, and can lose everything else.
 
-use std::{collections::BTreeMap, ops::Deref};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    ops::Deref,
+};
 
 use bytes::Bytes;
 use prost::Message;
@@ -13,7 +17,7 @@ use silhouette_server::{
     state::{
         ApplyResult, ChunkKey, Command, Due, Effect, EncodingOutcome, Entry, ExpectedWorkers, LATEST_VERSION,
         LeaderView, Limits, MemberAction, MemberRecord, MemberState, MembershipChange, PhaseName, RaftConfiguration,
-        Rejection, Reply, RestoreError, RoundSecret, RoundSpec, SecretSeed, Seeds, State,
+        Rejection, Reply, RestoreError, Round, RoundSecret, RoundSpec, SecretSeed, Seeds, State, StoredRounds,
     },
     storage::StorageError,
 };
@@ -41,6 +45,17 @@ impl Deref for Machine {
     fn deref(&self) -> &State {
         &self.state
     }
+}
+
+pub(crate) fn snapshot_bytes(state: &State) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    state.snapshot().write(&mut bytes).unwrap();
+    bytes
+}
+
+/// All stored rounds, including ended ones, in the order of their uids.
+pub(crate) fn all_rounds(state: &State) -> impl Iterator<Item = Cow<'_, Round>> {
+    state.round_uids().collect::<BTreeSet<_>>().into_iter().map(|uid| state.round(uid).unwrap())
 }
 
 /// Limits small enough for tests to reach.
@@ -196,7 +211,7 @@ impl Machine {
 
     fn write_all(&mut self) {
         self.disk.rounds.clear();
-        let uids: Vec<RoundUid> = self.state.rounds().map(|round| round.uid()).collect();
+        let uids: Vec<RoundUid> = self.state.round_uids().collect();
         for uid in uids {
             self.write_round(uid);
         }
@@ -209,12 +224,13 @@ impl Machine {
 
     /// The state that the disk gives with these chunks.
     pub(crate) fn restored(&self, chunks: &BTreeMap<ChunkKey, Bytes>) -> Result<State, RestoreError> {
-        let rounds = self.disk.rounds.values().map(|(record, secret)| {
+        let mut rounds = StoredRounds::default();
+        for (record, secret) in self.disk.rounds.values() {
             let secret = secret.as_ref().map(|secret| rmp_serde::from_slice(secret).unwrap());
-            (rmp_serde::from_slice(record).unwrap(), secret)
-        });
+            rounds.add(rmp_serde::from_slice(record).unwrap(), secret);
+        }
         let cluster = rmp_serde::from_slice(&rmp_serde::to_vec_named(self.state.cluster_record()).unwrap()).unwrap();
-        State::restore(cluster, rounds.collect(), chunks.iter().map(|(key, body)| (*key, body.clone())))
+        State::restore(cluster, rounds, chunks.iter().map(|(key, body)| (*key, body.clone())))
     }
 
     /// Sends a snapshot to an empty member and continues as that one.
@@ -225,7 +241,8 @@ impl Machine {
     /// Sends a snapshot to a member that has stayed behind, and continues as that one. Returns the chunks that it has read.
     pub(crate) fn send_snapshot_to(&mut self, behind: Option<State>) -> Vec<ChunkKey> {
         let chunks = &self.disk.chunks;
-        self.state = State::from_snapshot(&self.state.to_snapshot(), &chunks.keys().copied().collect()).unwrap();
+        self.state = State::from_snapshot(&snapshot_bytes(&self.state)[..]).unwrap();
+        self.state.check_chunks(&chunks.keys().copied().collect()).unwrap();
         let mut read = Vec::new();
         let damage = self.state.build_indexes(behind, |key| {
             read.push(*key);
@@ -255,7 +272,7 @@ impl Machine {
     }
 
     pub(crate) fn digest(&self) -> Digest {
-        self.state.inspect(&[7; 32], self.disk.chunks.iter().map(|(key, body)| (*key, body.clone())))
+        self.state.snapshot().digest(&[7; 32], self.disk.chunks.iter().map(|(key, body)| (*key, body.clone())))
     }
 
     /// Runs `step` and checks that it changed nothing: neither state nor disk.

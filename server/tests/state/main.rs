@@ -7,6 +7,7 @@ mod conflicts;
 mod disturbed;
 mod divergence;
 mod encoding;
+mod ended_rounds;
 mod hashed_lists;
 mod large_rounds;
 mod lifecycle;

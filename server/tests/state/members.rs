@@ -201,7 +201,7 @@ fn a_change_needs_its_members_in_the_expected_states() {
 #[test]
 fn a_joined_member_starts_with_nothing() {
     let empty = State::empty("test".parse().unwrap());
-    assert_eq!((empty.members().count(), empty.rounds().count(), empty.formed()), (0, 0, false));
+    assert_eq!((empty.members().count(), empty.round_uids().count(), empty.formed()), (0, 0, false));
     assert_eq!((empty.encoding_version(), empty.memory_budget_bytes()), (None, None));
 }
 

@@ -17,7 +17,10 @@ use silhouette_server::{
     },
 };
 
-use crate::machine::{Machine, append, commit, encoded, member_record, round_id, spec, uid, upload, voters, worker};
+use crate::machine::{
+    Machine, all_rounds, append, commit, encoded, member_record, round_id, snapshot_bytes, spec, uid, upload, voters,
+    worker,
+};
 
 const WORKERS: [&str; 3] = ["a", "b", "c"];
 const ROUNDS: u64 = 8;
@@ -167,7 +170,7 @@ struct Coverage {
 
 impl Coverage {
     fn note(&mut self, machine: &Machine, applied: &ApplyResult) {
-        for round in machine.rounds() {
+        for round in all_rounds(&machine) {
             self.phases.insert(round.phase().name().as_str());
             self.reseals = self.reseals.max(round.reseal());
             self.shredded |= round.is_shredded();
@@ -246,12 +249,13 @@ fn members_that_applied_different_entries_have_different_digests() {
 fn a_snapshot_that_cannot_be_read_is_refused() {
     let mut machine = Machine::cluster();
     machine.make_ready(1, spec(1));
-    let snapshot = machine.to_snapshot();
+    let snapshot = snapshot_bytes(&machine);
     let chunks = machine.chunks().keys().copied().collect();
-    assert!(State::from_snapshot(&snapshot, &chunks).is_ok());
-    assert!(matches!(State::from_snapshot(&snapshot, &[].into()), Err(RestoreError::ChunkMissing { .. })));
+    let state = State::from_snapshot(&snapshot[..]).unwrap();
+    assert_eq!(state.check_chunks(&chunks), Ok(()));
+    assert!(matches!(state.check_chunks(&[].into()), Err(RestoreError::ChunkMissing { .. })));
     for length in [0, 1, snapshot.len() / 2, snapshot.len() - 1] {
-        let refused = State::from_snapshot(&snapshot[..length], &chunks);
+        let refused = State::from_snapshot(&snapshot[..length]);
         assert!(matches!(refused, Err(RestoreError::Malformed(_))), "{length} bytes");
     }
     // The first field is the format, a single byte after its name.
@@ -259,5 +263,5 @@ fn a_snapshot_that_cannot_be_read_is_refused() {
     let format = later.windows(6).position(|name| name == b"format").unwrap() + 6;
     later[format] = LATEST_VERSION as u8 + 1;
     let refused = RestoreError::Format { found: LATEST_VERSION + 1 };
-    assert_eq!(State::from_snapshot(&later, &chunks).err(), Some(refused));
+    assert_eq!(State::from_snapshot(&later[..]).err(), Some(refused));
 }

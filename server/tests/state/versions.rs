@@ -13,7 +13,7 @@ use silhouette_server::{
     },
 };
 
-use crate::machine::{Machine, spec};
+use crate::machine::{Machine, all_rounds, spec};
 
 /// What a node of Silhouette 0.1 logged, and the state that it had stored at the end: the known answers.
 const RELEASED: &str = include_str!("released.txt");
@@ -53,7 +53,7 @@ fn the_log_of_the_first_release_leads_to_the_state_that_it_stored() {
             }
             ["digest", digest] => {
                 // It covers the snapshot byte for byte.
-                let Digest(found) = state.inspect(&[7; 32], chunks.clone().into_iter());
+                let Digest(found) = state.snapshot().digest(&[7; 32], chunks.clone().into_iter());
                 assert_eq!(hex::encode(found), digest);
                 continue;
             }
@@ -76,7 +76,10 @@ fn the_log_of_the_first_release_leads_to_the_state_that_it_stored() {
             }
         }
     }
-    assert_eq!(state.rounds().map(|round| (round.record.clone(), round.secret.clone())).collect::<Vec<_>>(), rounds);
+    assert_eq!(
+        all_rounds(&state).map(|round| (round.record.clone(), round.secret.clone())).collect::<Vec<_>>(),
+        rounds
+    );
     assert_eq!(hex::encode(rmp_serde::to_vec_named(state.cluster_record()).unwrap()), hex::encode(stored));
 }
 

@@ -64,6 +64,13 @@ const OF_CLUSTERS: &[(&str, &[Failure])] = &[
         ],
     ),
     ("RoundsAbandoned", &[("silhouette_rounds_blocking{NODE}", "0+0", "64+0")]),
+    (
+        "EndedRoundsNearLimit",
+        &[
+            ("silhouette_rounds_retired{NODE}", "450000+0", "460000+0"),
+            ("silhouette_rounds_retired_limit{NODE}", "501079+0", "501079+0"),
+        ],
+    ),
     ("CertificateExpires", &[CERTIFICATE, ("silhouette_tls_chain_remaining_ratio{NODE}", "1+0", "0+0")]),
     (
         "CertificateExpired",

@@ -23,6 +23,7 @@ pub mod addresses;
 pub mod agent;
 pub mod binaries;
 pub mod certificates;
+pub mod cgroup;
 pub mod cluster;
 pub mod command;
 pub mod configuration;

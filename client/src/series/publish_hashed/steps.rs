@@ -359,7 +359,10 @@ impl Publisher {
     /// Explains why these rounds did not become the list, and deletes them if they never will. The next publisher deletes
     /// any others.
     async fn give_up(&self, earlier: &[Round], started: &[Round], error: Error) -> Error {
-        use Reason::{DiskFull, Inconsistent, ListReplaced, MemoryBudgetExceeded, RoundTooLarge, TooManyRounds};
+        use Reason::{
+            DiskFull, Inconsistent, ListReplaced, MemoryBudgetExceeded, RoundTooLarge, TooManyEndedRounds,
+            TooManyRounds,
+        };
         match error.known_reason() {
             Some(Reason::RoundNotFound | Reason::RoundGone) => match (self.series.rounds().await, started.last()) {
                 (Ok(rounds), Some(own)) => {
@@ -367,7 +370,10 @@ impl Publisher {
                 }
                 _ => self.overtaken(),
             },
-            Some(ListReplaced | Inconsistent | DiskFull | MemoryBudgetExceeded | RoundTooLarge | TooManyRounds) => {
+            Some(
+                ListReplaced | Inconsistent | DiskFull | MemoryBudgetExceeded | RoundTooLarge | TooManyRounds
+                | TooManyEndedRounds,
+            ) => {
                 for round in started {
                     self.series.client.delete_unless_in_service(round.uid).await.ok();
                 }

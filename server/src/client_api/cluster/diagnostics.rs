@@ -5,7 +5,6 @@
 
 use bytes::Bytes;
 use silhouette_proto::v1;
-use zeroize::Zeroizing;
 
 use super::status;
 use crate::{
@@ -15,7 +14,7 @@ use crate::{
     error::ApiError,
     ids::{Digest, LogIndex},
     node::{Member, NodeHandle},
-    state::{ChunkKey, State},
+    state::ChunkKey,
     storage::StorageError,
 };
 
@@ -124,11 +123,11 @@ fn inspect_between_batches<C: Iterator<Item = Result<(ChunkKey, Bytes), StorageE
         if state.last_applied() > applied {
             return Ok(None);
         }
-        (applied, Zeroizing::new(state.to_snapshot()), state.chunk_keys())
+        (applied, state.snapshot(), state.chunk_keys())
     };
     let mut failure = None;
     let chunks = read(chunks).map_while(|chunk| chunk.map_err(|error| failure = Some(error)).ok());
-    let digest = State::inspect_snapshot(&snapshot, key, chunks);
+    let digest = snapshot.digest(key, chunks);
     let has_moved = || consensus.state().last_applied() > applied || consensus.applied_index() > applied;
     match failure {
         None => Ok(Some((applied, digest))),

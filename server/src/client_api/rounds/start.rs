@@ -4,6 +4,7 @@ use std::{
     array,
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     sync::Arc,
+    time::Duration,
 };
 
 use silhouette_proto::v1;
@@ -15,9 +16,9 @@ use crate::{
     access::Caller,
     client_api::{random, unexpected, validate::StartRequest},
     error::ApiError,
-    ids::{ClusterTime, RoundUid},
+    ids::{ClusterTime, RoundId, RoundUid},
     node::Member,
-    state::{Command, Rejection, Reply, State},
+    state::{Command, Rejection, Reply, SOON_MS, State},
     telemetry::record_round,
 };
 
@@ -70,8 +71,7 @@ impl Starts {
         // Only here are all refusals seen: concurrent starts may pass `decide`, and then fail when they are applied.
         started.await.map_err(|refusal| {
             let state = member.consensus.state();
-            let now = member.consensus.leader_time().unwrap_or_else(|| state.clock());
-            let is_passing = is_passing(&state, now, caller, request, &refusal);
+            let is_passing = is_passing(&state, now(member, &state), caller, request, &refusal);
             let refusal = advise(&state, caller, request, refusal);
             if is_passing { ApiError::Passing(Box::new(refusal)) } else { refusal }
         })
@@ -100,8 +100,8 @@ impl Starts {
         }
         member.read_index().await?;
         let turn = self.queue(caller, request).lock_owned().await;
-        let decision = decide(&member.consensus.state(), caller, request)?;
-        Ok((decision, turn))
+        let state = member.consensus.state();
+        Ok((decide(&state, now(member, &state), caller, request)?, turn))
     }
 
     fn queue(&self, caller: &Caller, request: &v1::StartRoundRequest) -> Arc<Mutex<()>> {
@@ -112,12 +112,22 @@ impl Starts {
 
 /// The decision of a leader that may have been replaced; `None` for a refusal, or if this member cannot propose.
 fn decide_unconfirmed(member: &Member, caller: &Caller, request: &v1::StartRoundRequest) -> Option<Decision> {
-    member.consensus.leader_time()?;
-    decide(&member.consensus.state(), caller, request).ok()
+    let now = member.consensus.leader_time()?;
+    decide(&member.consensus.state(), now, caller, request).ok()
 }
 
-/// The state machine applies the same rule.
-fn decide(state: &State, caller: &Caller, request: &v1::StartRoundRequest) -> Result<Decision, ApiError> {
+/// The cluster's time. The state's own clock stands still between entries.
+fn now(member: &Member, state: &State) -> ClusterTime {
+    member.consensus.leader_time().unwrap_or_else(|| state.clock())
+}
+
+/// The state machine applies the same rules, except for the caller's share and the limit on ended rounds.
+fn decide(
+    state: &State,
+    now: ClusterTime,
+    caller: &Caller,
+    request: &v1::StartRoundRequest,
+) -> Result<Decision, ApiError> {
     // A start that is repeated after the limits have changed still means the same round.
     let existing = request.round_id.parse().ok().filter(|id| caller.may_see(id)).and_then(|id| state.round_by_id(&id));
     let repeated = existing.and_then(|round| StartRequest::read(request, state.limits_of(round)).ok());
@@ -132,7 +142,8 @@ fn decide(state: &State, caller: &Caller, request: &v1::StartRoundRequest) -> Re
             state.check_further_parts(&id, &spec, request.further_parts)?;
         }
         caller.check_budget(state, &id, &spec, request.further_parts)?;
-        state.check_new_round(&id, &spec)?;
+        state.check_new_round(&id, &spec, now)?;
+        check_ended_rounds(state, now)?;
         return Ok(Decision::Start(StartRequest { id, spec }));
     };
     let fields = round.spec().differences(&spec);
@@ -143,7 +154,17 @@ fn decide(state: &State, caller: &Caller, request: &v1::StartRoundRequest) -> Re
     }
 }
 
-/// Whether a start was refused only for lack of what the Open and Sealed rounds hold, and one of those is moving.
+/// Refuses a new round while the cluster has as many ended ones as its memory allows. None of their names may be freed early.
+fn check_ended_rounds(state: &State, now: ClusterTime) -> Result<(), ApiError> {
+    match state.ended_round_limit().zip(state.next_reuse()) {
+        Some((limit, next)) if state.ended_round_count() as u64 >= limit => {
+            Err(ApiError::TooManyEndedRounds { limit, wait: Duration::from_millis(next.0.saturating_sub(now.0)) })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether a start was refused only for lack of what other rounds are about to give back.
 ///
 /// Such a start has to wait. If it failed, other workers of its round might start that a moment later, and then wait for this one
 /// for ever.
@@ -154,21 +175,28 @@ fn is_passing(
     request: &v1::StartRoundRequest,
     refusal: &ApiError,
 ) -> bool {
-    let Ok(id) = request.round_id.parse() else { return false };
-    let (missing_bytes, is_share) = match *refusal {
-        ApiError::Rejected(Rejection::TooManyOpenRounds { .. }) => (0, false),
-        ApiError::Rejected(Rejection::MemoryBudgetExceeded { bytes, limit, .. }) => {
-            (bytes.saturating_sub(limit), false)
+    let Ok(StartRequest { id, spec }) = StartRequest::read(request, state.limits()) else { return false };
+    let is_share = matches!(refusal, ApiError::GrantShareExceeded { .. } | ApiError::GrantBudgetExceeded { .. });
+    let is_rival = |other: &RoundId| !is_share || caller.has_grant_for_both(&id, other);
+    let will_finishing_free = |missing_bytes: u64| {
+        let rivals = || state.unfinished_rounds().filter(|round| is_rival(round.id()));
+        let could_fit = rivals().fold(0, |bytes, round| round.reserved_bytes().saturating_add(bytes)) >= missing_bytes;
+        could_fit && rivals().any(|round| round.is_moving(now))
+    };
+    let is_room_coming = match *refusal {
+        ApiError::Rejected(Rejection::TooManyOpenRounds { .. })
+        | ApiError::GrantShareExceeded { are_open: true, .. } => will_finishing_free(0),
+        ApiError::Rejected(Rejection::MemoryBudgetExceeded { bytes, limit, .. })
+        | ApiError::GrantBudgetExceeded { bytes, limit, .. } => will_finishing_free(bytes.saturating_sub(limit)),
+        // A lone worker leaves no other waiting. And the publisher of a list makes room itself, once it is refused.
+        ApiError::Rejected(Rejection::TooManyRounds { .. }) | ApiError::GrantShareExceeded { are_open: false, .. } => {
+            spec.expected.workers() > 1 && state.are_rounds_ending(now, is_rival)
         }
-        ApiError::GrantShareExceeded { are_open: true, .. } => (0, true),
-        ApiError::GrantBudgetExceeded { bytes, limit, .. } => (bytes.saturating_sub(limit), true),
+        ApiError::TooManyEndedRounds { wait, .. } => wait <= Duration::from_millis(SOON_MS),
         _ => return false,
     };
-    let rivals = || state.unfinished_rounds().filter(|round| !is_share || caller.has_grant_for_both(&id, round.id()));
-    let could_fit = rivals().fold(0, |bytes, round| round.reserved_bytes().saturating_add(bytes)) >= missing_bytes;
-    // The rounds that were in the way may all have finished since the refusal.
-    let has_room_now = || decide(state, caller, request).is_ok();
-    could_fit && rivals().any(|round| round.is_moving(now)) || has_room_now()
+    // The rounds that were in the way may all have gone since the refusal.
+    is_room_coming || decide(state, now, caller, request).is_ok()
 }
 
 async fn carry_out(

@@ -82,7 +82,14 @@ fn a_member_that_joins_keeps_nothing_of_a_bootstrap_that_a_crash_interrupted() {
         let state = State::bootstrap("never".parse().unwrap(), 3, record(1), Limits::default());
         let conf_state = ConfState { voters: vec![1], ..ConfState::default() };
         let first = SnapshotMetadata { index: 1, term: 1, conf_state: Some(conf_state) };
-        store.install_state(&state, &first, Some(&HardState { term: 1, vote: 1, commit: 1 })).unwrap();
+        store
+            .install_state(
+                &State::empty(state.cluster_id().clone()),
+                &state,
+                &first,
+                Some(&HardState { term: 1, vote: 1, commit: 1 }),
+            )
+            .unwrap();
         assert!(matches!(store.identity(), Identity::Uninitialised { .. }));
         Consensus::join(&store, cluster_id(), MemberId(2)).unwrap();
     }

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     StorageError, Store, StoredState, applied,
     content::{SECRET, chunk, chunk_key, entry, state_after_shred, state_with_secret, uid},
-    open,
+    open, records,
 };
 use crate::{
     ids::LogIndex,
@@ -131,7 +131,7 @@ fn a_state_whose_chunk_is_damaged_is_loaded_and_says_so() {
     drop(stored(directory.path()));
     flip_byte_of_chunk(directory.path());
     let StoredState { state, applied, damage } = load(&open(directory.path()));
-    assert_eq!((applied.index, state.to_snapshot()), (2, state_with_secret().to_snapshot()));
+    assert_eq!((applied.index, records(&state)), (2, records(&state_with_secret())));
     let Some(Fence::PairsUnreadable { round, why }) = damage else { panic!("it says {damage:?}") };
     assert_eq!(round, uid(1));
     assert!(why.contains("checksum"), "{why}");

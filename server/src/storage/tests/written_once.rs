@@ -9,7 +9,7 @@ use silhouette_proto::v1::{Pair, PublishChunk};
 use super::{
     applied, contains,
     content::{SECRET, chunk_key, command, empty_state, entry, start, uid},
-    open,
+    open, records,
 };
 use crate::{
     ids::{ClusterTime, LogIndex, UploadId, WorkerName},
@@ -28,7 +28,7 @@ fn with_a_round(directory: &Path) -> (Store, State) {
     let (store, mut state) = (open(directory), empty_state());
     apply(&mut state, 1, Command::RaiseVersion { version: Feature::SharedPayloads.since() });
     apply(&mut state, 1, start(1));
-    store.install_state(&state, &applied(1), None).unwrap();
+    store.install_state(&empty_state(), &state, &applied(1), None).unwrap();
     (store, state)
 }
 
@@ -142,7 +142,7 @@ fn a_journal_restores_its_round_and_does_not_grow_without_limit() {
         if index % 45 == 0 {
             let restored;
             (store, restored) = reopened(store);
-            assert_eq!(restored.to_snapshot(), state.to_snapshot(), "at index {index}");
+            assert_eq!(records(&restored), records(&state), "at index {index}");
         }
     }
     assert!(store.database().map_records(Family::Rounds, |_, _| ()).unwrap().len() < 75);

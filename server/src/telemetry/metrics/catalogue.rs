@@ -154,6 +154,11 @@ const ADVICE: &[(&str, &str)] = &[
         "Alert: above 0. A member's encoding differs from that of the others: its disk or memory is faulty.",
     ),
     (
+        "silhouette_rounds_retired",
+        "Alert: above 90 % of `silhouette_rounds_retired_limit`, at which new rounds are refused with \
+         `TOO_MANY_ENDED_ROUNDS`.",
+    ),
+    (
         "silhouette_rounds_held",
         "If it stays below `silhouette_rounds_ready` for minutes, this member can neither fetch nor create an \
          encoding.",

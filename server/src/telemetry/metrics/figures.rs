@@ -217,6 +217,7 @@ pub(crate) struct RoundFigures {
     ready: u64,
     failed: u64,
     ended: u64,
+    ended_limit: u64,
     with_overdue_pairs: u64,
     blocking: u64,
 }
@@ -224,7 +225,8 @@ pub(crate) struct RoundFigures {
 impl RoundFigures {
     /// Counts the rounds of a state. `now` is known only at the leader.
     pub(crate) fn of(state: &State, now: Option<ClusterTime>) -> Self {
-        let mut counts = Self { ended: (state.round_count() - state.live_round_count()) as u64, ..Self::default() };
+        let (ended, ended_limit) = (state.ended_round_count() as u64, state.ended_round_limit().unwrap_or_default());
+        let mut counts = Self { ended, ended_limit, ..Self::default() };
         for round in state.live_rounds() {
             match round.phase() {
                 Phase::Open => counts.open += 1,
@@ -257,7 +259,16 @@ impl RoundFigures {
             "Open rounds that get no publications and leave no room for another like them, as the leader sees them",
             self.blocking,
         )?;
-        out.gauge("silhouette_rounds_retired", "Deleted and expired rounds whose ids cannot be reused yet", self.ended)
+        out.gauge(
+            "silhouette_rounds_retired",
+            "Deleted and expired rounds whose ids cannot be reused yet",
+            self.ended,
+        )?;
+        out.gauge(
+            "silhouette_rounds_retired_limit",
+            "Number of deleted and expired rounds at which new rounds are refused",
+            self.ended_limit,
+        )
     }
 }
 

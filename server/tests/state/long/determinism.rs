@@ -27,7 +27,7 @@ use silhouette_server::{
 };
 
 use self::schedule::{Action, Pairs, Schedule, WORKERS};
-use crate::machine::Machine;
+use crate::machine::{Machine, all_rounds};
 
 /// Interval of seeds at which the same schedule runs twice.
 const REPEATED_EVERY: u64 = 20;
@@ -235,9 +235,7 @@ fn run(seed: u64, coverage: &mut Coverage) -> Digest {
                 members.machines.iter_mut().for_each(|machine| machine.add_learner(id));
             }
         }
-        let sealed: Vec<(RoundUid, u32)> = members
-            .first()
-            .rounds()
+        let sealed: Vec<(RoundUid, u32)> = all_rounds(members.first())
             .filter_map(|round| Some((round.uid(), round.sealing()?.reseal)))
             .filter(|sealing| !outcomes.contains_key(sealing))
             .collect();
@@ -245,7 +243,7 @@ fn run(seed: u64, coverage: &mut Coverage) -> Digest {
             let outcome = members.encode(uid, coverage);
             outcomes.insert((uid, reseal), outcome);
         }
-        coverage.phases.extend(members.first().rounds().map(|round| round.phase().name().as_str()));
+        coverage.phases.extend(all_rounds(members.first()).map(|round| round.phase().name().as_str()));
     }
     members.compare();
     Digest(*members.transcript.finalize().as_bytes())

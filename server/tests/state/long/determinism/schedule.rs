@@ -12,7 +12,9 @@ use silhouette_server::{
 };
 
 use super::series::Series;
-use crate::machine::{Machine, append, commit, member_record, publish, round_id, spec, uid, upload, voters, worker};
+use crate::machine::{
+    Machine, all_rounds, append, commit, member_record, publish, round_id, spec, uid, upload, voters, worker,
+};
 
 pub(super) const WORKERS: usize = 16;
 const ROUNDS: u8 = 2;
@@ -82,7 +84,9 @@ impl Schedule {
         let n = 1 + self.random.u64(..u64::from(ROUNDS)) as u8;
         let member = MemberId(1 + self.random.u64(..4));
         let commands = match self.random.u64(..40) {
-            _ if machine.rounds().count() < usize::from(ROUNDS) => vec![self.start(machine.rounds().count() as u8 + 1)],
+            _ if all_rounds(&machine).count() < usize::from(ROUNDS) => {
+                vec![self.start(all_rounds(&machine).count() as u8 + 1)]
+            }
             0 if self.random.u64(..6) == 0 => vec![Command::RaiseVersion { version: LATEST_VERSION }],
             0 => vec![self.start(n)],
             1..29 => self.publish(machine),
@@ -149,7 +153,7 @@ impl Schedule {
     /// A member's report after encoding a sealed round, or failing to.
     fn report(&mut self, machine: &Machine, outcomes: &BTreeMap<(RoundUid, u32), EncodingOutcome>) -> Option<Command> {
         let sealed: Vec<_> =
-            machine.rounds().filter(|round| outcomes.contains_key(&(round.uid(), round.reseal()))).collect();
+            all_rounds(&machine).filter(|round| outcomes.contains_key(&(round.uid(), round.reseal()))).collect();
         let round = sealed.get(self.random.u64(..sealed.len().max(1) as u64) as usize)?;
         let (uid, reseal) = (round.uid(), round.reseal());
         let outcome = match (self.random.u64(..8), outcomes[&(uid, reseal)]) {

@@ -1,6 +1,6 @@
 //! A signed list that mirrors serve over TLS to readers without credentials.
 
-use std::{net::SocketAddr, path::Path};
+use std::net::SocketAddr;
 
 use anyhow::{Result, ensure};
 use serde_json::json;

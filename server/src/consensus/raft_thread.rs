@@ -102,6 +102,8 @@ struct ShreddedRounds {
     last: LogIndex,
     /// When the first of them was added.
     since: Option<Instant>,
+    /// Whether a snapshot has been sent since then. Its receiver needs time to install it, and to fetch the entries that follow it.
+    has_sent_snapshot: bool,
 }
 
 /// What a leader keeps track of; empty on other members.
@@ -375,7 +377,10 @@ impl RaftThread {
     /// members would never catch up while rounds end in quick succession.
     fn destroy_shredded(&mut self) -> Result<(), StopReason> {
         let ShreddedRounds { last, since: Some(since), .. } = self.replica.shredded else { return Ok(()) };
-        if since.elapsed() < self.settings.snapshot_idle && self.is_log_needed(last) {
+        self.replica.shredded.has_sent_snapshot |= self.shared.snapshots.is_being_sent();
+        let RaftSettings { snapshot_idle, snapshot_patience, .. } = self.settings;
+        let patience = if self.replica.shredded.has_sent_snapshot { snapshot_patience } else { snapshot_idle };
+        if since.elapsed() < patience && self.is_log_needed(last) {
             return Ok(());
         }
         let applied = LogIndex(self.node.raft.raft_log.applied);

@@ -42,6 +42,7 @@ pub(crate) fn settings() -> RaftSettings {
         tick: Duration::from_millis(20),
         election_ticks: 50,
         snapshot_idle: Duration::from_secs(1),
+        snapshot_patience: Duration::from_secs(1),
         ..RaftSettings::default()
     }
 }

@@ -7,6 +7,7 @@ use std::{
     cmp::Reverse,
     collections::{BTreeSet, BinaryHeap},
     hash::{BuildHasher as _, RandomState},
+    sync::Arc,
 };
 
 use hashbrown::HashTable;
@@ -20,7 +21,8 @@ use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid};
 pub(super) struct Tombstone {
     pub(super) uid: RoundUid,
     /// The length of the round's name in one byte, the name, and the [`Details`] as MessagePack. Most numbers in those are small.
-    packed: Box<[u8]>,
+    /// Snapshots share it with the state, since a leader may hold three of them at once.
+    packed: Arc<[u8]>,
 }
 
 #[derive(Serialize, Deserialize)]

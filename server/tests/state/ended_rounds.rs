@@ -60,7 +60,7 @@ fn ended_rounds_are_never_expanded_all_at_once() {
     let limit = ROUNDS as usize * BYTES_PER_ROUND;
     let History { state, .. } = within(limit, History::of_ended_rounds);
     assert_eq!((state.ended_round_count(), state.live_round_count()), (ROUNDS as usize, 0));
-    within(limit, || state.snapshot().write(io::sink()).unwrap());
+    within(limit / 4, || state.snapshot().write(io::sink()).unwrap());
     let digest = within(limit, || state.snapshot().digest(&[1; 32], [].into_iter()));
 
     let bytes = snapshot_bytes(&state);

@@ -132,7 +132,10 @@ async fn a_snapshot_that_broke_off_continues_where_it_ended() {
 #[tokio::test]
 async fn a_snapshot_outlasts_the_end_of_a_round_in_it() {
     // While a snapshot is sent, keys are not destroyed.
-    let nodes = fall_behind(RaftSettings { snapshot_idle: Duration::from_mins(1), ..settings() }).await;
+    let mut nodes = fall_behind(RaftSettings { snapshot_patience: Duration::from_mins(1), ..settings() }).await;
+    // The receiver takes the pause below for a slow transfer.
+    nodes[2].settings.snapshot_idle = Duration::from_mins(1);
+    nodes[2].restart().await;
     publish_many_chunks(&nodes[0]).await;
     let (leader, network) = (nodes[0].consensus(), &nodes[0].network);
     let before = network.snapshots_sent_by(MemberId(1));
@@ -141,6 +144,7 @@ async fn a_snapshot_outlasts_the_end_of_a_round_in_it() {
     nodes[0].wait("to be asked for a snapshot", |_| network.snapshots_sent_by(MemberId(1)) > before).await;
     leader.propose(Command::DeleteRound { uid: uid(2) }).await.unwrap();
     leader.propose(Command::Shred { uid: uid(2) }).await.unwrap();
+    tokio::time::sleep(2 * settings().snapshot_idle).await;
     assert!(leader.has_round_key(uid(2)));
     network.pause_snapshots(false);
     nodes[2].wait_applied(leader.applied_index()).await;

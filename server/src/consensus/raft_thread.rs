@@ -118,6 +118,8 @@ pub(super) struct LeaderState {
     shredding: BTreeSet<RoundUid>,
     /// Members to which a snapshot was announced, and when.
     sending: BTreeMap<u64, Instant>,
+    /// Members whose answer to a heartbeat has led to a probe since the last tick.
+    probed: BTreeSet<u64>,
     transfer: Option<Transfer>,
     /// Whether the member is fenced and has tried to transfer leadership.
     handing_over: bool,
@@ -289,6 +291,9 @@ impl RaftThread {
             return 0;
         }
         if kind == MessageType::MsgRequestPreVote && !self.break_tie(&message) {
+            return 0;
+        }
+        if kind == MessageType::MsgHeartbeatResponse && self.would_repeat_probe(message.from) {
             return 0;
         }
         if kind == MessageType::MsgSnapshot && self.needs_fetch(&message) {

@@ -303,6 +303,7 @@ impl RaftThread {
         if self.node.raft.state != StateRole::Leader {
             return;
         }
+        self.leader_state.probed.clear();
         self.remind_successor();
         self.leave_joint();
         self.check_sending(now);
@@ -334,6 +335,14 @@ impl RaftThread {
         };
         self.node.raft.state == StateRole::Leader
             && (self.shared.snapshots.is_being_sent() || self.node.raft.prs().iter().any(lags))
+    }
+
+    /// Whether an answer to a heartbeat should be dropped. While raft probes where a member's log ends, each answer makes it read and
+    /// send the same entries again. A member that has just installed a snapshot answers all the heartbeats of that time at once.
+    pub(super) fn would_repeat_probe(&mut self, member: u64) -> bool {
+        let raft = &self.node.raft;
+        let is_probed = raft.prs().get(member).is_some_and(|progress| progress.state == ProgressState::Probe);
+        raft.state == StateRole::Leader && is_probed && !self.leader_state.probed.insert(member)
     }
 
     /// Records that a snapshot was announced to a member.

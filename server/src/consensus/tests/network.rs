@@ -67,6 +67,8 @@ pub(crate) struct MemoryNetwork {
     delayed: Mutex<DelayedAcknowledgements>,
     /// The greatest number of entries that a message has had.
     pub(super) longest_append: AtomicUsize,
+    /// The number of messages with entries, including those that were lost.
+    pub(super) appends: AtomicUsize,
 }
 
 /// A member's acknowledgements of entries after an index, which are delivered later.
@@ -190,6 +192,7 @@ impl MemoryNetwork {
 
     fn deliver(&self, from: MemberId, message: Message) -> bool {
         self.longest_append.fetch_max(message.entries.len(), Ordering::SeqCst);
+        self.appends.fetch_add(usize::from(!message.entries.is_empty()), Ordering::SeqCst);
         if self.lost_type.lock().take_if(|kind| *kind == message.msg_type()).is_some() {
             return true;
         }

@@ -1,6 +1,8 @@
 //! Members whose log ends before the leader's begins.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
+
+use raft::prelude::{Message, MessageType};
 
 use super::{
     Node,
@@ -126,6 +128,25 @@ async fn a_snapshot_that_broke_off_continues_where_it_ended() {
     let mut sent = network.chunks_sent();
     sent.sort_unstable();
     assert_eq!(sent, nodes[0].consensus().state().chunk_keys(), "each once");
+    stop(nodes).await;
+}
+
+#[tokio::test]
+async fn many_late_answers_to_heartbeats_do_not_make_the_leader_send_the_same_entries_as_often() {
+    const ANSWERS: usize = 200;
+    let nodes = three(settings()).await;
+    let (leader, network) = (nodes[0].consensus(), &nodes[0].network);
+    network.cut_off(MemberId(3));
+    for _ in 0..2 {
+        leader.propose(Command::Tick).await.unwrap();
+    }
+    let (term, before) = (leader.status().borrow().term.0, network.appends.load(Ordering::SeqCst));
+    let answer =
+        Message { msg_type: MessageType::MsgHeartbeatResponse.into(), from: 3, to: 1, term, ..Message::default() };
+    leader.receive(vec![answer; ANSWERS]).await;
+    leader.propose(Command::Tick).await.unwrap();
+    let appends = network.appends.load(Ordering::SeqCst) - before;
+    assert!(appends < ANSWERS / 4, "{appends}");
     stop(nodes).await;
 }
 

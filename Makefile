@@ -224,7 +224,7 @@ lint: setup python-environment linters ## Check format, lints, types, scripts, w
 	$(CARGO) fmt --manifest-path bench/kernels/Cargo.toml --check
 	cd python && "$(VENV)"/bin/ruff format --check && "$(VENV)"/bin/ruff check && "$(VENV)"/bin/mypy
 	"$(VENV)"/bin/ruff format --check $(PYTHON_TOOLS) $(PYTHON_TESTS) && "$(VENV)"/bin/ruff check $(PYTHON_TOOLS) $(PYTHON_TESTS)
-	"$(VENV)"/bin/mypy --strict --exclude /test_ $(PYTHON_TOOLS) tests/second_reader/reader
+	MYPYPATH=python/src "$(VENV)"/bin/mypy --strict --exclude /test_ $(PYTHON_TOOLS) tests/second_reader/reader
 	"$(LINTERS)"/shellcheck --external-sources --source-path=SCRIPTDIR:kind:tools $(SCRIPTS)
 	@tools/setup.sh go
 	! "$$(go env GOROOT)/bin/gofmt" -d tools/programs deploy/examples 2>&1 | grep .

@@ -9,6 +9,7 @@ mod create;
 mod limits;
 mod membership;
 mod reconnect;
+mod recover;
 mod revoke;
 mod status;
 mod upgrade;
@@ -20,6 +21,7 @@ pub use configuration::{Addresses, Configuration, Identity, LogIndex, Member, Me
 pub use create::Create;
 use futures_util::future::{join_all, try_join_all};
 pub use limits::Limits;
+pub use recover::Recovery;
 use silhouette_proto::v1::{
     GetDiagnosticsRequest, GetIdentityRequest, GetStatusRequest, MemberAction, SetLogLevelRequest,
     TransferLeadershipRequest,
@@ -207,6 +209,16 @@ impl Cluster {
         with_request_id(reconnect::reconnect(&self.network)).await
     }
 
+    /// Plans the recovery of a cluster that has lost a majority of its disks for good, and changes nothing yet. The client's
+    /// endpoints are one surviving member and empty nodes. Each other member must have an empty node at its address, or be named
+    /// in `lost`, by its name or its id.
+    ///
+    /// # Errors
+    /// [`Error::Precondition`] if a majority may still exist, if several nodes have data, or if none has sound data.
+    pub async fn plan_recovery(&self, lost: &[String]) -> Result<Recovery, Error> {
+        with_request_id(recover::plan(self, lost)).await
+    }
+
     /// Transfers leadership to a voter, or by default to the most up-to-date other voter, and waits until it leads.
     /// Does nothing if the member already leads.
     ///
@@ -255,6 +267,8 @@ pub enum ClusterStep {
     Named(ClusterId),
     /// A node has become the cluster's first voter.
     Bootstrapped(Address),
+    /// The surviving node is restarting, to become the only voter of a cluster with a new id.
+    Recovering(Address),
     /// A node has received its member id.
     #[non_exhaustive]
     Joined {
@@ -276,6 +290,9 @@ impl fmt::Display for ClusterStep {
         match self {
             Self::Named(cluster) => write!(f, "creating cluster {cluster}"),
             Self::Bootstrapped(node) => write!(f, "{node} is the first voter"),
+            Self::Recovering(node) => {
+                write!(f, "waiting for {node} to restart as the only voter; if this is interrupted, repeat it")
+            }
             Self::Joined { node, member } => write!(f, "{node} is member {member}"),
             Self::Learning(members) => write!(f, "copying data to {}", List(members)),
             Self::CatchingUp(members) => write!(f, "waiting for {} to catch up", List(members)),

@@ -99,8 +99,8 @@ mod simulation;
 pub use client::{Client, ClientBuilder};
 pub use cluster::{
     Add, Addresses, ChainLink, ChangeKind, Check, Cluster, ClusterStep, Configuration, Create, Degradation,
-    Diagnostics, DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus, Replication,
-    Term, TlsStatus, Upgrade,
+    Diagnostics, DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus, Recovery,
+    Replication, Term, TlsStatus, Upgrade,
 };
 pub use error::Error;
 pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid};

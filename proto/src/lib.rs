@@ -48,6 +48,12 @@ pub const MIRROR_HEADER: &str = "silhouette-mirror";
 /// The words in a node's failing check `disk` which say that its member has committed entries that its leader does not have.
 pub const AHEAD_OF_LEADER: &str = "is ahead of its leader";
 
+/// The words in that check which say that the node's data directory is a copy, whose original runs at another address.
+pub const COPY_OF_RUNNING_MEMBER: &str = "is a copy of a running member";
+
+/// How the id of a cluster begins if a recovery has founded it.
+pub const RECOVERED_CLUSTER_PREFIX: &str = "recovered-";
+
 /// The encoded `google.protobuf.FileDescriptorSet` of [`v1`], for server reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/silhouette.bin"));
 

@@ -31,7 +31,7 @@ use crate::{
 const MAX_BACKLOG_BYTES: usize = 32 << 20;
 
 /// The methods that change something.
-const CHANGES: [&str; 16] = [
+const CHANGES: [&str; 17] = [
     "StartRound",
     "PublishValues",
     "PublishBatch",
@@ -47,6 +47,7 @@ const CHANGES: [&str; 16] = [
     "SetLimits",
     "Revoke",
     "LearnPeers",
+    "Recover",
     "SetLogLevel",
 ];
 

@@ -22,6 +22,7 @@ mod membership;
 mod messages;
 mod raft_thread;
 mod ready_rounds;
+mod recovery;
 mod round_signals;
 mod snapshots;
 mod starting;
@@ -102,6 +103,27 @@ impl Network for Transport {
             let request = FetchSnapshotRequest { header: Some(peer.header), ..request };
             Ok(peer.client.fetch_snapshot(request).await?.into_inner().boxed())
         })
+    }
+}
+
+/// For a member that must not contact any other.
+struct NoNetwork;
+
+impl Network for NoNetwork {
+    fn send(&self, _: Vec<Message>) {}
+
+    fn set_peers(&self, _: Roster) {}
+
+    fn on_unreachable(&self, _: Report) {}
+
+    fn on_refused(&self, _: Report) {}
+
+    fn fetch_snapshot(
+        &self,
+        _: MemberId,
+        _: FetchSnapshotRequest,
+    ) -> BoxFuture<'static, Result<SnapshotParts, Status>> {
+        Box::pin(async { Err(Status::unavailable("this member contacts no other")) })
     }
 }
 

@@ -77,13 +77,17 @@ pub async fn run(settings: Settings) -> Result<(), NodeError> {
         disk.spawn(data_directory::watch(node.clone(), store));
     }
 
-    select! {
+    let outcome = select! {
         error = servers.ended() => return Err(error),
         Some(Ok(())) = disk.join_next() => return Err(NodeError::StorageRecovered),
-        name = signals.next() => tracing::info!(signal = name, "received a signal; shutting down"),
-    }
+        () = node.recovery().cancelled() => Err(NodeError::RecoveryRequested),
+        name = signals.next() => {
+            tracing::info!(signal = name, "received a signal; shutting down");
+            Ok(())
+        }
+    };
     select! {
-        () = node.drain(servers.client) => Ok(()),
+        () = node.drain(servers.client) => outcome,
         name = signals.next() => Err(NodeError::Interrupted { signal: name }),
     }
 }

@@ -114,12 +114,14 @@ fn main() -> ExitCode {
     }
     if matches!(outcome, Err(NodeError::StorageRecovered)) {
         tracing::warn!("the data directory can be written again; restarting this node");
+    } else if matches!(outcome, Err(NodeError::RecoveryRequested)) {
+        tracing::warn!("restarting this node to recover its cluster");
     }
     // Flush the log first, so that the error is the last line.
     drop(logs);
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
-        Err(NodeError::StorageRecovered) => start_again(program),
+        Err(cause @ (NodeError::StorageRecovered | NodeError::RecoveryRequested)) => start_again(program, &cause),
         Err(error) => complain(FAILED, &error),
     }
 }
@@ -134,14 +136,14 @@ fn refuse(error: &clap::Error) -> ExitCode {
 }
 
 /// Replaces the process with the same program and arguments. If that fails, a supervisor has to restart the node.
-fn start_again(program: io::Result<PathBuf>) -> ExitCode {
+fn start_again(program: io::Result<PathBuf>, cause: &NodeError) -> ExitCode {
     let mut arguments = env::args_os();
     let name = arguments.next();
     let error = match program {
         Ok(program) => Command::new(&program).arg0(name.unwrap_or(program.into())).args(arguments).exec(),
         Err(error) => error,
     };
-    complain(FAILED, &format_args!("{}: {error}", NodeError::StorageRecovered))
+    complain(FAILED, &format_args!("{cause}: {error}"))
 }
 
 /// Ignores errors: a reader that has seen enough, such as `head`, closes the pipe.

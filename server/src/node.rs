@@ -59,6 +59,7 @@ struct Shared {
     confirmation: RwLock<Option<Confirmation>>,
     draining: AtomicBool,
     leaving: CancellationToken,
+    recovery: CancellationToken,
 }
 
 impl NodeHandle {
@@ -81,6 +82,7 @@ impl NodeHandle {
                 confirmation: RwLock::new(None),
                 draining: AtomicBool::new(false),
                 leaving: CancellationToken::new(),
+                recovery: CancellationToken::new(),
             }),
         }
     }
@@ -185,6 +187,11 @@ impl NodeHandle {
     /// gracefully.
     pub(crate) fn leaving(&self) -> &CancellationToken {
         &self.shared.leaving
+    }
+
+    /// Cancelled once an administrator has requested a recovery, for which the node restarts.
+    pub(crate) fn recovery(&self) -> &CancellationToken {
+        &self.shared.recovery
     }
 
     /// Whether the data directory is open and recovered, or none is needed.

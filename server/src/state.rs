@@ -96,6 +96,16 @@ pub struct ClusterRecord {
     changed_limits: Option<Limits>,
 }
 
+impl ClusterRecord {
+    pub(crate) fn id(&self) -> &ClusterId {
+        &self.id
+    }
+
+    pub(crate) fn member(&self, id: MemberId) -> Option<&MemberRecord> {
+        self.members.get(&id)
+    }
+}
+
 impl State {
     /// The state of a new cluster with one voter, whose configuration has log index 1. The cluster's version is the one
     /// in the founder's record.
@@ -188,7 +198,7 @@ impl State {
 
     /// The record of a member, including one that was removed recently.
     pub fn member(&self, id: MemberId) -> Option<&MemberRecord> {
-        self.cluster.members.get(&id)
+        self.cluster.member(id)
     }
 
     /// A member's address for clients, if it has reported one.

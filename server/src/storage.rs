@@ -6,6 +6,7 @@
 //!   reserve         reserved space, released when the disk is full
 //!   identity.json   the member that the directory belongs to
 //!   fence.json      why the member no longer serves requests, if it is fenced
+//!   recovery.json   the id of the new cluster, while a recovery is under way
 //!   keys/slots      for each round a key of its pairs, destroyed by Shred, and one of its encoding, destroyed at its end
 //!   keys/<uid>, keys/<uid>.encoding   the same, for keys that were made before cluster version 5
 //!   db/             RocksDB: column families log, raft, rounds, chunks
@@ -35,6 +36,7 @@ mod keys;
 mod log;
 mod payloads;
 mod record;
+mod recovery;
 mod replica;
 mod round_key;
 mod store;

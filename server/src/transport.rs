@@ -9,6 +9,9 @@ pub(crate) mod messages;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    error::Error as _,
+    io,
+    iter::successors,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -26,16 +29,21 @@ use silhouette_proto::v1::{
     FetchEncodingRequest, PeerHeader, PrepareVersionRequest, SubmitReportRequest, raft_client::RaftClient,
 };
 use silhouette_tls::Connector;
-use tokio::{runtime::Handle, sync::watch};
+use tokio::{
+    runtime::Handle,
+    sync::watch,
+    time::{Instant, sleep_until, timeout},
+};
 use tonic::{
     Request, Status,
     transport::{Channel, Endpoint, Error},
 };
+use tonic_types::StatusExt as _;
 
 use crate::{
-    error::ApiError,
+    error::{ApiError, Reason},
     ids::{ClusterId, InstanceId, MemberId},
-    state::Command,
+    state::{Command, FIRST_VERSION},
 };
 
 /// Maximum size of a message from a peer, in bytes: a batch of Raft messages, or one entry larger than a batch, with
@@ -65,6 +73,10 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a member to write a small file; after that, it counts as not responding. The command that raises the
 /// cluster's version waits a little longer.
 const PREPARATION_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How often a member asks at its former address if it gets no answer. A new pod's network may take a moment to work.
+const COPY_CHECKS: usize = 3;
+const COPY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum number of peers that are learnt from their own messages: far more than ever vote or learn at the same time.
 const MAX_PEERS: usize = 64;
@@ -145,6 +157,34 @@ impl Transport {
             Request::new(FetchEncodingRequest { header: Some(header), ..FetchEncodingRequest::default() });
         request.set_timeout(REPORT_TIMEOUT);
         client.fetch_encoding(request).await.is_err_and(|status| says_removed(&status))
+    }
+
+    /// Whether this member's own data directory is in use at another `address`, so that the one here is a copy. It asks with a
+    /// request that every release answers, and that changes nothing.
+    pub(crate) async fn finds_itself_at(&self, address: &str) -> bool {
+        let Shared { cluster, member, instance, settings, .. } = &*self.shared;
+        let instance = Bytes::copy_from_slice(&instance.0);
+        let header = PeerHeader {
+            cluster_id: cluster.to_string(),
+            // A member refuses its own id as the sender's. This one belongs to no member, and has no address to be learnt.
+            from_member: u64::MAX,
+            to_member: member.0,
+            from_instance: instance.clone(),
+            to_instance: instance,
+            ..PeerHeader::default()
+        };
+        let Ok(endpoint) = endpoint(address, settings) else { return false };
+        let request = PrepareVersionRequest { header: Some(header), version: FIRST_VERSION, commit: false };
+        for _ in 0..COPY_CHECKS {
+            let next_check = Instant::now() + COPY_CHECK_INTERVAL;
+            match timeout(settings.connect_timeout, connect(&endpoint, settings).prepare_version(request.clone())).await
+            {
+                Ok(Ok(_)) => return true,
+                Ok(Err(status)) if is_conclusive(&status) => return false,
+                _ => sleep_until(next_check).await,
+            }
+        }
+        false
     }
 
     /// Queues Raft messages for their receivers: appends on one connection, all others on another. Never blocks.
@@ -311,16 +351,7 @@ impl Peer {
         observer: &Arc<Observer>,
     ) -> Result<Self, Error> {
         let endpoint = endpoint(&address, settings)?;
-        // Each lazy channel is a separate connection.
-        let client = || {
-            let channel = match &settings.connector {
-                Some(connector) => connector.clone().channel(&endpoint),
-                None => endpoint.connect_lazy(),
-            };
-            RaftClient::new(channel)
-                .max_decoding_message_size(MAX_MESSAGE_BYTES)
-                .max_encoding_message_size(MAX_MESSAGE_BYTES)
-        };
+        let client = || connect(&endpoint, settings);
         let lane = || Lane::start(client(), header.clone(), settings.retry_pause, Arc::clone(observer));
         let (control, append) = (lane(), lane());
         Ok(Self { address, instance, control, append, bulk: BulkPeer { client: client(), header } })
@@ -341,6 +372,24 @@ impl Peer {
             _ => self.control.push(message),
         }
     }
+}
+
+/// A client with a connection of its own, which is opened when it is first needed.
+fn connect(endpoint: &Endpoint, settings: &TransportSettings) -> RaftClient<Channel> {
+    let channel = match &settings.connector {
+        Some(connector) => connector.clone().channel(endpoint),
+        None => endpoint.connect_lazy(),
+    };
+    RaftClient::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES).max_encoding_message_size(MAX_MESSAGE_BYTES)
+}
+
+/// Whether another node has answered, or nothing listens at the address. A node that is still opening its data directory says that it
+/// is uninitialised.
+fn is_conclusive(status: &Status) -> bool {
+    let mut causes =
+        successors(status.source(), |&error| error.source()).filter_map(|error| error.downcast_ref::<io::Error>());
+    status.get_details_error_info().is_some_and(|info| info.reason != Reason::Uninitialised.as_str())
+        || causes.any(|error| error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
 fn endpoint(address: &str, settings: &TransportSettings) -> Result<Endpoint, Error> {

@@ -13,6 +13,7 @@ pub mod load;
 pub mod parties;
 pub mod places;
 pub mod recording;
+pub mod recovery;
 pub mod relay;
 pub mod search;
 pub mod states;

@@ -92,7 +92,7 @@ pub(crate) async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Re
 
 /// Every method, and the first letters of the roles that may call it: reader, worker, publisher, coordinator, operator,
 /// administrator and mirror.
-const PERMISSIONS: [(&str, &str); 27] = [
+const PERMISSIONS: [(&str, &str); 28] = [
     ("Cluster/GetIdentity", "rwpcoa"),
     ("Cluster/ListMembers", "rwpcoa"),
     ("Cluster/GetStatus", "oa"),
@@ -108,6 +108,7 @@ const PERMISSIONS: [(&str, &str); 27] = [
     ("Cluster/SetLogLevel", "oa"),
     ("Cluster/GetDiagnostics", "a"),
     ("Cluster/InspectState", "a"),
+    ("Cluster/Recover", "a"),
     ("Rounds/GetRound", "rwpca"),
     ("Rounds/ListRounds", "rwpca"),
     ("Rounds/StartRound", "wpca"),

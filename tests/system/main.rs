@@ -6,6 +6,7 @@
 mod a_blocked_log_stops_no_node;
 mod a_budget_lasts_as_long_as_the_data;
 mod a_burst_waits;
+mod a_copy_harms_nobody;
 mod a_dead_leader_is_replaced_at_once;
 mod a_full_disk_stops_a_node;
 mod a_hashed_list_survives_its_publisher;
@@ -48,6 +49,7 @@ mod membership_changes_are_atomic;
 mod metrics_follow_commits_and_rounds;
 mod mirrors_serve_what_the_cluster_confirms;
 mod no_second_cluster_is_founded;
+mod one_surviving_disk_is_enough;
 mod packed_graph_rounds;
 mod pods_configure_their_nodes;
 mod published_keys_are_in_no_file;

@@ -10,6 +10,7 @@ use silhouette_harness::{
     waiting::eventually,
 };
 use silhouette_proto::AHEAD_OF_LEADER;
+use silhouette_tests::system::recovery::{lose_other_disks, recover};
 
 use crate::a_series_is_replaced_whole::{list, read};
 
@@ -87,14 +88,14 @@ fn encoding_files(cluster: &Cluster, node: usize) -> Result<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_newest_disk_stops_if_it_starts_last_and_is_kept_if_it_starts_first() -> Result<()> {
+async fn the_newest_disk_stops_if_it_starts_last_and_the_cluster_can_be_recovered_from_it() -> Result<()> {
     let mut cluster = cluster_with_snapshots(0).await?;
     restore(&mut cluster, [OLDEST, MIDDLE, NEWEST]).await?;
     assert_eq!(served_lists(&cluster).await?, [Some(2), Some(2), None]);
     let files = encoding_files(&cluster, NEWEST)?;
 
     let status = cluster.control().run(&["cluster", "status"]).await?;
-    ensure!(status.code == 5 && status.stdout.contains("restore all disks again"), "{status:?}");
+    ensure!(status.code == 5 && status.stdout.contains("empty the other nodes and run cluster recover"), "{status:?}");
     let alone = Control::new(vec![cluster.endpoints().swap_remove(NEWEST)]);
     let lookup = alone.run(&["--timeout", "1s", "series", "get", "daily", "key-0"]).await?;
     ensure!(lookup.code != 0 && lookup.stdout.is_empty(), "it serves its own list: {lookup:?}");
@@ -109,9 +110,9 @@ async fn the_newest_disk_stops_if_it_starts_last_and_is_kept_if_it_starts_first(
     assert_eq!(encoding_files(&cluster, NEWEST)?, files);
 
     // The manual's advice.
-    restore(&mut cluster, [NEWEST, OLDEST, MIDDLE]).await?;
+    lose_other_disks(&mut cluster, NEWEST).await?;
+    recover(&cluster).await?;
     assert_eq!(served_lists(&cluster).await?, [Some(3); 3]);
-    cluster.control().healthy_status().await?;
     cluster.passed();
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod limits;
 pub(crate) mod members;
+mod recover;
 pub(crate) mod status;
 
 use std::collections::BTreeMap;
@@ -40,6 +41,11 @@ pub(crate) enum ClusterCommand {
     Remove(Remove),
     /// Reconnect the members after all of their addresses have changed
     Reconnect(Reconnect),
+    /// Recover from one surviving member after a majority of the disks is lost
+    ///
+    /// Start the nodes that have lost their disks with empty data directories, and pass them and the survivor in --endpoints. This
+    /// command discovers no other nodes. If it is interrupted, run it again.
+    Recover(recover::Recover),
     /// Transfer leadership to another voter
     TransferLeader(TransferLeader),
     /// Enable the features of a newer version once every node runs it
@@ -60,6 +66,7 @@ impl ClusterCommand {
             Self::Add(command) => command.run(session).await,
             Self::Remove(command) => command.run(session).await,
             Self::Reconnect(command) => command.run(session).await,
+            Self::Recover(command) => command.run(session).await,
             Self::TransferLeader(command) => command.run(session).await,
             Self::Upgrade(command) => command.run(session).await,
             Self::Limits(command) => command.run(session).await,

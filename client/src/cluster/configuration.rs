@@ -62,6 +62,15 @@ pub struct Member {
     pub memory_budget_bytes: u64,
 }
 
+impl Member {
+    /// Whether it was reached where another node answers now.
+    pub(super) fn was_at(&self, endpoint: &Address, node: &Identity) -> bool {
+        let Addresses { client, peer, .. } = &self.addresses;
+        self.instance != node.instance
+            && (client == endpoint.as_str() || (!peer.is_empty() && *peer == node.addresses.peer))
+    }
+}
+
 /// The configuration of a cluster, as one of its nodes has applied it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -100,12 +109,7 @@ impl Configuration {
     /// The voters that were reached where another node answers now, so that their disks are lost: an address leads to
     /// one node.
     pub(super) fn lost_at(&self, endpoint: &Address, node: &Identity) -> Vec<MemberId> {
-        let was_there = |member: &&Member| {
-            let Addresses { client, peer, .. } = &member.addresses;
-            member.instance != node.instance
-                && (client == endpoint.as_str() || (!peer.is_empty() && *peer == node.addresses.peer))
-        };
-        self.voters().filter(was_there).map(|member| member.id).collect()
+        self.voters().filter(|member| member.was_at(endpoint, node)).map(|member| member.id).collect()
     }
 
     /// Whether a node that claims to belong to this cluster really does. Two clusters may have the same name, but they

@@ -118,6 +118,8 @@ pub struct NodeStatus {
     pub leader: Option<MemberId>,
     /// Its last log entry.
     pub last_index: LogIndex,
+    /// The term of that entry; 0 if the node is older than Silhouette 0.9.
+    pub last_term: Term,
     /// The first entry that is still in its log; 0 if the node is older than Silhouette 0.5.
     pub first_index: LogIndex,
     /// The last entry that it knows to be committed.
@@ -177,6 +179,7 @@ pub(super) fn read_status(status: v1::GetStatusResponse) -> Result<NodeStatus, E
         term: Term(status.term),
         leader: MemberId::new(status.leader_id),
         last_index: LogIndex(status.last_index),
+        last_term: Term(status.last_term),
         first_index: LogIndex(status.first_index),
         commit_index: LogIndex(status.commit_index),
         applied_index: LogIndex(status.applied_index),

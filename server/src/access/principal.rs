@@ -123,7 +123,7 @@ fn allowed_roles(path: &str) -> Option<&'static [Role]> {
             "GetStatus" | "Bootstrap" | "AllocateMember" | "Join" | "ChangeMembers" | "TransferLeadership"
             | "RaiseVersion" | "SetLimits" | "Revoke" | "LearnPeers" | "SetLogLevel",
         ) => &[Operator, Administrator],
-        ("Cluster", "GetDiagnostics" | "InspectState") => &[Administrator],
+        ("Cluster", "GetDiagnostics" | "InspectState" | "Recover") => &[Administrator],
         ("Rounds", "GetRound" | "WatchRound" | "ListRounds") => {
             &[Reader, Worker, Publisher, Coordinator, Administrator]
         }

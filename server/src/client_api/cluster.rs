@@ -17,8 +17,8 @@ use super::{
     forward::Forwarder,
     unexpected,
     validate::{
-        Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, TransferRequest, cluster_id,
-        comparison_key,
+        Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, RecoverRequest, TransferRequest,
+        cluster_id, comparison_key,
     },
     wire,
 };
@@ -164,6 +164,13 @@ impl Cluster for ClusterService {
         request: Request<v1::LearnPeersRequest>,
     ) -> Result<Response<v1::LearnPeersResponse>, Status> {
         Ok(Response::new(learn_peers(&self.node.member_even_if_fenced()?, request.get_ref())?))
+    }
+
+    async fn recover(&self, request: Request<v1::RecoverRequest>) -> Result<Response<v1::RecoverResponse>, Status> {
+        let RecoverRequest { lost, instance } = RecoverRequest::read(request.get_ref())?;
+        let new = self.node.begin_recovery(&lost, instance).await?;
+        Caller::of(&request).facts().detail(format!("cluster {lost} becomes {new}"));
+        Ok(Response::new(v1::RecoverResponse { cluster_id: new.to_string() }))
     }
 
     async fn set_log_level(

@@ -5,8 +5,8 @@ mod cluster;
 use std::{collections::BTreeSet, fmt::Display, str::FromStr};
 
 pub(super) use cluster::{
-    Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, RaiseRequest, TransferRequest, cluster_id,
-    comparison_key,
+    Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, RaiseRequest, RecoverRequest,
+    TransferRequest, cluster_id, comparison_key,
 };
 use silhouette_okvs::ValueLayout;
 use silhouette_proto::{

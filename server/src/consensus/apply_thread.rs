@@ -88,7 +88,7 @@ impl ApplyThread {
     }
 
     /// Applies entries, writes their changes together with the applied index, and only then answers the calls.
-    fn apply(&mut self, entries: Vec<CommittedEntry>) -> Result<(), StorageError> {
+    pub(super) fn apply(&mut self, entries: Vec<CommittedEntry>) -> Result<(), StorageError> {
         let shared = Arc::clone(&self.shared);
         let begun = Instant::now();
         let mut batch = shared.store.state_batch();

@@ -183,7 +183,9 @@ impl RaftThread {
     }
 
     fn run_loop(&mut self, inputs: &Receiver<Input>) -> Result<std::convert::Infallible, StopReason> {
-        self.log.check_not_split()?;
+        if let Some(fault) = self.shared.status.borrow().storage_fault.clone() {
+            return Err(StopReason::Failed(fault));
+        }
         let mut ticked = Instant::now();
         let alone = self.conf_state.voters == [self.shared.member.0] && self.conf_state.voters_outgoing.is_empty();
         if alone && !self.is_fenced() {

@@ -23,7 +23,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    AppliedCounts, Consensus, Counters, Network, RaftSettings, RaftStatus,
+    AppliedCounts, Consensus, Counters, Network, NoNetwork, RaftSettings, RaftStatus,
     apply_thread::ApplyThread,
     backpressure::{Backlog, ByteBudget},
     clock::LeaderClock,
@@ -34,7 +34,6 @@ use super::{
     raft_thread::{LeaderState, RaftThread, ReplicaState},
     ready_rounds::ReadyRounds,
     round_signals::RoundSignals,
-    snapshots::Snapshots,
     waiting::{PendingCalls, Reads},
 };
 use crate::{
@@ -85,21 +84,32 @@ impl Consensus {
     /// Starts the threads of the member that owns the data directory `store`. Must be called within a tokio runtime.
     pub fn start(store: Arc<Store>, settings: RaftSettings, transport: Transport) -> Result<Self, StorageError> {
         let network = Arc::new(transport.clone());
-        Self::start_with_network(store, settings, transport, network)
+        Self::start_with_network(store, settings, transport, network, None)
     }
 
-    /// Same as [`Consensus::start`], with any network.
+    /// Starts a member that only shows its state, and says why it has stopped. It never contacts another member.
+    pub(crate) fn start_stopped(
+        store: Arc<Store>,
+        settings: RaftSettings,
+        transport: Transport,
+        why: StorageError,
+    ) -> Result<Self, StorageError> {
+        Self::start_with_network(store, settings, transport, Arc::new(NoNetwork), Some(why))
+    }
+
+    /// Same as [`Consensus::start`], with any network. With an `objection`, the member stops at once.
     pub(super) fn start_with_network(
         store: Arc<Store>,
         settings: RaftSettings,
         transport: Transport,
         network: Arc<dyn Network>,
+        objection: Option<StorageError>,
     ) -> Result<Self, StorageError> {
         let ids = ProposalIds::draw()?;
         let (bulk, election_timeout) = (ByteBudget::new(settings.bulk_bytes), settings.election_timeout());
         transport.share_disk_state(Arc::clone(store.nearly_full()));
         let (inputs, input_queue) = mpsc::channel();
-        let threads = start_threads(store, settings, network, &ids, inputs.clone(), input_queue)?;
+        let threads = start_threads(store, settings, network, objection, &ids, inputs.clone(), input_queue)?;
         let inner = HandleState {
             shared: threads.shared,
             cluster: threads.cluster,
@@ -115,6 +125,39 @@ impl Consensus {
     }
 }
 
+impl Shared {
+    /// For a member whose `state` has the entries up to `applied`.
+    pub(super) fn new(
+        member: MemberId,
+        store: Arc<Store>,
+        state: State,
+        applied: LogIndex,
+        settings: &RaftSettings,
+    ) -> Self {
+        let ready_rounds = ReadyRounds::default();
+        ready_rounds.update_all(&state);
+        Self {
+            member,
+            store,
+            revoked: watch::Sender::new(Arc::clone(state.revoked())),
+            state: RwLock::new(state),
+            ready_rounds,
+            pending: PendingCalls::default(),
+            backlog: Backlog::new(settings.unapplied_bytes),
+            clock: LeaderClock::new(settings.election_timeout()),
+            snapshots: Arc::default(),
+            applied: watch::Sender::new(applied),
+            counts: AppliedCounts::default(),
+            status: watch::Sender::new(RaftStatus::initial(applied)),
+            round_signals: RoundSignals::default(),
+            keys_destroyed: watch::Sender::new(0),
+            installing: AtomicBool::new(false),
+            indexing: AtomicBool::new(false),
+            stopped: CancellationToken::new(),
+        }
+    }
+}
+
 struct Threads {
     shared: Arc<Shared>,
     cluster: ClusterId,
@@ -126,6 +169,7 @@ fn start_threads(
     store: Arc<Store>,
     settings: RaftSettings,
     network: Arc<dyn Network>,
+    objection: Option<StorageError>,
     ids: &ProposalIds,
     inputs: Inputs,
     input_queue: Receiver<Input>,
@@ -139,31 +183,10 @@ fn start_threads(
         fence_unless_alone(&store, is_only_voter(&state, id), damage);
     }
     let log = Arc::clone(store.log());
-    let snapshots = Arc::new(Snapshots::default());
+    let shared = Arc::new(Shared::new(id, store, state, LogIndex(applied.index), &settings));
     // Known before the raft thread runs, so that the member serves nothing in between.
-    let storage_fault = log.check_not_split().err().map(|split| split.to_string());
-    let ready_rounds = ReadyRounds::default();
-    ready_rounds.update_all(&state);
-    let shared = Arc::new(Shared {
-        member: id,
-        store,
-        revoked: watch::Sender::new(Arc::clone(state.revoked())),
-        state: RwLock::new(state),
-        ready_rounds,
-        pending: PendingCalls::default(),
-        backlog: Backlog::new(settings.unapplied_bytes),
-        clock: LeaderClock::new(settings.election_timeout()),
-        snapshots: Arc::clone(&snapshots),
-        applied: watch::Sender::new(LogIndex(applied.index)),
-        counts: AppliedCounts::default(),
-        status: watch::Sender::new(RaftStatus { storage_fault, ..RaftStatus::initial(LogIndex(applied.index)) }),
-        round_signals: RoundSignals::default(),
-        keys_destroyed: watch::Sender::new(0),
-        installing: AtomicBool::new(false),
-        indexing: AtomicBool::new(false),
-        stopped: CancellationToken::new(),
-    });
-
+    let storage_fault = objection.or(log.check_not_split().err()).map(|fault| fault.to_string());
+    shared.status.send_modify(|status| status.storage_fault = storage_fault);
     // The commit index is not synced when written, but the applied index is written with the state. After a crash the
     // applied index may therefore be the newer of the two.
     let stored = log.hard_state()?;
@@ -172,7 +195,7 @@ fn start_threads(
     let fault = Arc::new(Mutex::new(None));
     let storage = RaftStorage {
         log: Arc::clone(&log),
-        snapshots,
+        snapshots: Arc::clone(&shared.snapshots),
         initial: (hard_state, conf_state.clone()),
         fault: Arc::clone(&fault),
         uncommitted: VecDeque::new(),

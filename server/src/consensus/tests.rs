@@ -5,6 +5,7 @@ pub(crate) mod commands;
 mod fenced;
 mod leadership;
 pub(crate) mod network;
+mod recovery;
 mod restored;
 mod single;
 mod snapshots;
@@ -107,7 +108,7 @@ impl Node {
         let transport =
             Transport::new(cluster_id(), self.id, store.identity().instance(), address, TransportSettings::default());
         let network = self.network.of(self.id);
-        let consensus = Consensus::start_with_network(store, self.settings.clone(), transport, network).unwrap();
+        let consensus = Consensus::start_with_network(store, self.settings.clone(), transport, network, None).unwrap();
         self.network.attach(self.id, consensus.clone());
         self.consensus = Some(consensus);
     }

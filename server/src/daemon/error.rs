@@ -77,6 +77,9 @@ pub enum NodeError {
     /// The member stopped because it could not write, and the cause has passed. A restart reads the state from disk again.
     #[error("the data directory can be written again; this node must be restarted")]
     StorageRecovered,
+    /// An administrator has asked to recover the cluster from this member, which the next start does.
+    #[error("a recovery was requested; this node must be restarted")]
+    RecoveryRequested,
     /// The data directory cannot be used.
     #[error(
         "data directory {}: {source}; if the other members are healthy (see silhouettectl cluster status), replace \

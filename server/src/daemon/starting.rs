@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use silhouette_proto::{AHEAD_OF_LEADER, COPY_OF_RUNNING_MEMBER};
 use tokio::task::{JoinSet, block_in_place};
 
 use super::{
@@ -14,7 +15,7 @@ use crate::{
     error::ApiError,
     ids::{ClusterId, InstanceId, MemberId},
     node::{Lifecycle, Member, NodeHandle},
-    state::{LATEST_VERSION, MemberRecord, MemberState},
+    state::{LATEST_VERSION, MemberRecord, MemberState, Rejection},
     storage::{Identity, StorageError, Store},
     tasks,
     transport::{Transport, TransportSettings},
@@ -48,7 +49,12 @@ impl NodeHandle {
                 block_in_place(|| destroy_secrets(&store));
                 self.enter(Lifecycle::Removed(Arc::clone(&store), id));
             }
-            Identity::Member { .. } => self.run_member(Arc::clone(&store), &mut tasks).await.map_err(node_error())?,
+            Identity::Member { instance, id, .. } => {
+                let settings = self.settings().configuration.raft.settings();
+                block_in_place(|| Consensus::recover(&store, self.record(instance, id), &settings))
+                    .map_err(node_error())?;
+                self.run_member(Arc::clone(&store), &mut tasks).await.map_err(node_error())?;
+            }
         }
         Ok(store)
     }
@@ -76,6 +82,28 @@ impl NodeHandle {
         self.check_instance(instance)?;
         let name = cluster.clone();
         self.initialise(cluster, Some(id), move |store| Consensus::join(store, name, id)).await
+    }
+
+    /// Records that this member is to become the only voter of a new cluster, and has the node restart for that. Returns the id of
+    /// the new cluster.
+    pub(crate) async fn begin_recovery(&self, lost: &ClusterId, instance: InstanceId) -> Result<ClusterId, ApiError> {
+        self.check_instance(instance)?;
+        let node = self.clone();
+        let member = self.member_in_any_condition().map_or_else(|| self.member(), Ok)?;
+        if lost != member.consensus.cluster_id() {
+            return Err(ApiError::WrongCluster { ours: member.consensus.cluster_id().clone() });
+        }
+        if let Some(why) = why_not_a_survivor(&member.consensus) {
+            return Err(Rejection::ChangeUnsafe { why }.into());
+        }
+        // Runs in a task of its own, so that the node restarts even if the caller disconnects.
+        let begin = async move {
+            let _no_other_change = node.tasks().lock().await;
+            let new = block_in_place(|| member.consensus.store().begin_recovery())?;
+            node.recovery().cancel();
+            Ok(new)
+        };
+        tokio::spawn(begin).await.unwrap_or(Err(ApiError::StorageFailed))
     }
 
     /// Fails if the caller means another data directory. The node's data directory does not change while it runs.
@@ -137,7 +165,14 @@ impl NodeHandle {
         let settings = TransportSettings { connector: self.access().connector(), ..raft.transport() };
         let transport = Transport::new(cluster.clone(), id, instance, self.advertised().peer, settings);
         let settings = RaftSettings { apply_lag: self.settings().configuration.readiness.apply_lag, ..raft.settings() };
-        let consensus = block_in_place(|| Consensus::start(Arc::clone(&store), settings, transport))?;
+        let original = self.find_original(&store, id, &transport).await?;
+        let consensus = block_in_place(|| match original {
+            Some(original) => {
+                let why = StorageError::CopyOfRunningMember { original };
+                Consensus::start_stopped(Arc::clone(&store), settings, transport, why)
+            }
+            None => Consensus::start(Arc::clone(&store), settings, transport),
+        })?;
         self.access().note_members(&consensus.state());
         let following = self.access().clone().follow(consensus.revoked());
         let encodings = match block_in_place(|| Encodings::start(consensus.clone(), self.encoding_settings())) {
@@ -158,6 +193,19 @@ impl NodeHandle {
         tracing::info!(member = %id, %cluster, %instance, "running as a member");
         self.enter(Lifecycle::Member(store, Member { consensus, encodings }));
         Ok(())
+    }
+
+    /// The address of the original, if this member has not moved but was copied. The others would believe a copy's new address, and
+    /// the two would split their cluster.
+    async fn find_original(
+        &self,
+        store: &Store,
+        id: MemberId,
+        transport: &Transport,
+    ) -> Result<Option<String>, StorageError> {
+        let recorded = store.cluster_record()?.and_then(|cluster| Some(cluster.member(id)?.peer_address.clone()));
+        let Some(former) = recorded.filter(|recorded| *recorded != self.advertised().peer) else { return Ok(None) };
+        Ok(transport.finds_itself_at(&former).await.then_some(former))
     }
 
     /// Stops a member that was removed.
@@ -209,6 +257,22 @@ impl NodeHandle {
             state: MemberState::Joining,
         }
     }
+}
+
+/// Why a cluster must not be recovered from this member. A copy, and a member that is ahead of its leader, have stopped with sound data.
+fn why_not_a_survivor(consensus: &Consensus) -> Option<String> {
+    let status = consensus.status().borrow().clone();
+    let is_sound = |fault: &String| [AHEAD_OF_LEADER, COPY_OF_RUNNING_MEMBER].iter().any(|words| fault.contains(words));
+    if let Some(leader) = status.leader {
+        return Some(format!("member {leader} leads this cluster, so it needs no recovery"));
+    }
+    if !consensus.state().configuration().raft.contains(consensus.member_id()) {
+        return Some("this member does not have the cluster's data".to_owned());
+    }
+    let fault = status.storage_fault.filter(|fault| !is_sound(fault));
+    let damage =
+        || consensus.fence().map(ToString::to_string).or_else(|| Some(consensus.store().damage()?.to_string()));
+    fault.or_else(damage).map(|problem| format!("this member is not sound: {problem}"))
 }
 
 /// Destroys the keys and encodings of a removed member, which no longer learns when its rounds end. If this fails, the

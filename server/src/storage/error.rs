@@ -3,7 +3,7 @@
 use std::{io, path::PathBuf, thread, time::Duration};
 
 use nix::errno::Errno;
-use silhouette_proto::AHEAD_OF_LEADER;
+use silhouette_proto::{AHEAD_OF_LEADER, COPY_OF_RUNNING_MEMBER};
 
 use crate::{
     ids::{LogIndex, RoundUid, Term},
@@ -106,6 +106,16 @@ pub enum StorageError {
              see \"Disks were restored from snapshots\" in the manual"
     )]
     AheadOfLeader,
+    /// The same data directory is in use at another address.
+    #[error(
+        "this data directory {COPY_OF_RUNNING_MEMBER}, which answers at {original}, so this node takes no part in that cluster; \
+             to move the member here, stop the original and restart this node with its latest data; to make a separate cluster \
+             of the copy, run silhouettectl cluster recover"
+    )]
+    CopyOfRunningMember {
+        /// The peer address of the original.
+        original: String,
+    },
     /// An append would leave a gap in the log.
     #[error("log entry {found} does not follow entry {last}")]
     Gap {

@@ -85,6 +85,11 @@ impl RaftLog {
         self.table.read().last_index()
     }
 
+    /// Index and term of the last entry, or of the one before the first if the log is empty.
+    pub(crate) fn last(&self) -> (LogIndex, Term) {
+        self.table.read().last()
+    }
+
     /// Index and term of the entry before the first.
     pub(crate) fn truncated(&self) -> (LogIndex, Term) {
         self.table.read().truncated

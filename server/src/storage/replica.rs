@@ -178,6 +178,11 @@ impl Store {
         }
     }
 
+    /// Reads the state without its rounds; `None` until the member has received its first snapshot.
+    pub(crate) fn cluster_record(&self) -> Result<Option<ClusterRecord>, StorageError> {
+        self.database().get(Family::Rounds, CLUSTER)?.map(|stored| decode("cluster record", &stored)).transpose()
+    }
+
     /// Reads the replicated state and its applied index, and removes chunks that belong to no round. Damaged chunks are
     /// not an error: a member without them still counts in its cluster, but is fenced.
     pub(crate) fn load_state(&self, cluster: &ClusterId) -> Result<StoredState, StorageError> {
@@ -188,7 +193,7 @@ impl Store {
         };
         let applied = SnapshotMetadata::decode(&applied[..]).map_err(StorageError::damaged("applied index"))?;
         let missing = || StorageError::Damaged { record: "cluster record", why: "it is missing".to_owned() };
-        let record = decode("cluster record", &database.get(Family::Rounds, CLUSTER)?.ok_or_else(missing)?)?;
+        let record = self.cluster_record()?.ok_or_else(missing)?;
         let mut rounds = StoredRounds::default();
         self.journals.clear();
         for stored in round_records(database) {

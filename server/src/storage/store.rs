@@ -215,6 +215,15 @@ impl Store {
         Ok(())
     }
 
+    /// Assigns a member's directory to another cluster, in which it keeps its member id.
+    pub(super) fn change_cluster(&self, new: ClusterId) -> Result<(), StorageError> {
+        let mut identity = self.identity.lock();
+        if let Identity::Member { cluster, .. } = &mut *identity {
+            *cluster = new;
+        }
+        identity.write(self.directory())
+    }
+
     /// Checks that the directory belongs to this member, or can be assigned to it.
     pub(crate) fn check_identity(&self, cluster: &ClusterId, id: MemberId) -> Result<(), StorageError> {
         self.identity.lock().check(cluster, id)

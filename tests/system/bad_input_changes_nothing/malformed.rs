@@ -21,7 +21,7 @@ use tonic::Code;
 use super::{RoundSummary, assert_refusal, unchanged};
 
 /// Every method whose request is one message; a stream's first message is one too.
-const METHODS: [&str; 26] = [
+const METHODS: [&str; 27] = [
     "/silhouette.v1.Rounds/StartRound",
     "/silhouette.v1.Rounds/PublishBatch",
     "/silhouette.v1.Rounds/PublishValues",
@@ -46,6 +46,7 @@ const METHODS: [&str; 26] = [
     "/silhouette.v1.Cluster/SetLimits",
     "/silhouette.v1.Cluster/Revoke",
     "/silhouette.v1.Cluster/LearnPeers",
+    "/silhouette.v1.Cluster/Recover",
     "/silhouette.v1.Cluster/SetLogLevel",
     "/silhouette.v1.Cluster/InspectState",
 ];

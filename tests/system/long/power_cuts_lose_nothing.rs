@@ -18,7 +18,11 @@ use silhouette_harness::{
     rounds::{Pairs, check_answers, live_members, published, random_pairs},
     waiting::{TIME_LIMIT, eventually},
 };
-use silhouette_tests::system::{is_soak, states::States};
+use silhouette_tests::system::{
+    is_soak,
+    recovery::{Contents, lose_other_disks},
+    states::States,
+};
 
 /// A round's life has more syncs than this on each node. With fewer, the countdown has missed some.
 const MIN_SYNCS: u64 = 10;
@@ -108,6 +112,47 @@ fn pairs_are_kept_until_a_majority_has_stored_the_encoding() -> Result<()> {
         blocked.iter().filter(|path| path.is_file()).try_for_each(fs::remove_file)?;
         restart_with_one_disk_lost(&mut cluster, 0, &members).await?;
         all_nodes_answer(&cluster, uid, &pairs).await?;
+        cluster.passed();
+        Ok(())
+    })
+}
+
+#[test]
+fn the_power_may_fail_before_any_sync_of_a_recovery() -> Result<()> {
+    needs!(Need::LoopDevices);
+    isolated(async || {
+        let countdown = SyncCountdown::new()?;
+        let mut cluster = Cluster::on_loop_disks(3, countdown.attach(configuration())).await?;
+        let (contents, control) = (Contents::publish(&cluster).await?, cluster.control());
+        let recover = ["cluster", "recover", "--yes", "--timeout", "1m"];
+        // Each turn recovers the cluster that the turn before has left.
+        for syncs in (0..).step_by(if is_soak() { 1 } else { 17 }) {
+            cluster.settled().await?;
+            lose_other_disks(&mut cluster, 0).await?;
+            countdown.allow(syncs)?;
+            let mut command = control.spawn(&recover)?;
+            tokio::select! {
+                ended = command.wait() => {
+                    ensure!(ended?.success() && syncs > MIN_SYNCS, "the recovery has failed, or has at most {syncs} syncs");
+                    break;
+                }
+                ran_out = countdown.run_out() => ran_out?,
+            }
+            command.kill().await?;
+            cluster.cut_power()?;
+            countdown.cancel()?;
+            let finished = async {
+                cluster.start_all().await?;
+                // It is refused if the cut came after the new members had become voters.
+                let repeated = control.run(&recover).await?;
+                control.healthy_status().await.with_context(|| format!("{repeated:?}"))?;
+                assert_eq!(live_members(&cluster).await?.len(), 3);
+                States::new([7; 32]).are_equal(&cluster).await
+            };
+            finished.await.with_context(|| format!("with a power cut after {syncs} syncs"))?;
+        }
+        countdown.cancel()?;
+        contents.check(&cluster).await?;
         cluster.passed();
         Ok(())
     })

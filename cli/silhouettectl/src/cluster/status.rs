@@ -72,10 +72,11 @@ impl ClusterStatus {
     }
 }
 
-/// Each node once, even if several addresses lead to it.
+/// Each node once, even if several addresses lead to it. A copy of a data directory has its original's instance id, but is another node.
 pub(crate) fn distinct(nodes: impl IntoIterator<Item = Node>) -> Vec<Node> {
     let mut seen = HashSet::new();
-    let mut is_new = |node: &Node| node.answer.as_ref().is_none_or(|answer| seen.insert(answer.instance_id.clone()));
+    let key = |answer: &Answer| (answer.instance_id.clone(), answer.addresses.peer.clone());
+    let mut is_new = |node: &Node| node.answer.as_ref().is_none_or(|answer| seen.insert(key(answer)));
     nodes.into_iter().filter(|node| is_new(node)).collect()
 }
 

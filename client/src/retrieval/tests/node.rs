@@ -264,6 +264,10 @@ impl Cluster for Node {
         unimplemented()
     }
 
+    async fn recover(&self, _: Request<v1::RecoverRequest>) -> Answer<v1::RecoverResponse> {
+        unimplemented()
+    }
+
     async fn set_log_level(&self, _: Request<v1::SetLogLevelRequest>) -> Answer<v1::SetLogLevelResponse> {
         unimplemented()
     }

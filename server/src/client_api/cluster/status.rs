@@ -95,6 +95,8 @@ pub(super) fn with_member_status(
     caller: &Caller,
 ) -> v1::GetStatusResponse {
     let raft = member.consensus.status().borrow().clone();
+    // From the log itself, since a member that has stopped publishes no status.
+    let (last_index, last_term) = member.consensus.store().log().last();
     let rounds_held = member.encodings.held().borrow().len() as u32;
     let degraded = member.encodings.degraded().borrow().clone();
     let state = member.consensus.state();
@@ -106,7 +108,8 @@ pub(super) fn with_member_status(
         term: raft.term.0,
         leader_id: raft.leader.map_or(0, |leader| leader.0),
         first_index: raft.first_index.0,
-        last_index: raft.last_index.0,
+        last_index: last_index.0,
+        last_term: last_term.0,
         commit_index: raft.commit.0,
         applied_index: raft.applied.0,
         rounds_held,

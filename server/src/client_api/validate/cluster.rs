@@ -66,6 +66,23 @@ impl JoinRequest {
     }
 }
 
+/// A request to recover a cluster from one member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct RecoverRequest {
+    pub(crate) lost: ClusterId,
+    /// The node that the caller means.
+    pub(crate) instance: InstanceId,
+}
+
+impl RecoverRequest {
+    pub(crate) fn read(request: &v1::RecoverRequest) -> Result<Self, ApiError> {
+        let mut fields = Fields::default();
+        let lost = fields.take("cluster_id", request.cluster_id.parse::<ClusterId>());
+        let instance = fields.take("instance_id", request.instance_id.parse::<InstanceId>());
+        fields.finish(lost.zip(instance).map(|(lost, instance)| Self { lost, instance }))
+    }
+}
+
 /// A request for a member id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Allocation {

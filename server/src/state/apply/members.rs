@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Changes;
 use crate::{
-    ids::{InstanceId, LogIndex, MemberId},
+    ids::{ClusterId, InstanceId, LogIndex, MemberId},
     state::{
         ApplyResult, Configuration, MemberAction, MemberRecord, MemberState, MembershipChange, Phase,
         RaftConfiguration, Rejection, Reply, Round, State,
@@ -120,6 +120,16 @@ impl State {
         self.remove_former_holders(&mut changes);
         self.evaluate_all_reports(&mut changes);
         changes.into_applied(Ok(Reply::Done))
+    }
+
+    /// Turns this state into that of a new cluster, whose only member is the `survivor`. The caller has to store the whole state.
+    pub(crate) fn recover(&mut self, cluster: ClusterId, survivor: MemberRecord, index: LogIndex) {
+        let raft = RaftConfiguration { voters: [survivor.id].into(), ..RaftConfiguration::default() };
+        self.cluster.id = cluster;
+        self.cluster.members.values_mut().for_each(|member| member.state = MemberState::Removed);
+        // With its present addresses. Those in a copy's record would lead clients to the original.
+        self.cluster.members.insert(survivor.id, survivor);
+        drop(self.apply_membership(index, None, raft));
     }
 
     /// Removes members that have left from the holders of live rounds.

@@ -59,6 +59,9 @@ pub(crate) fn findings(nodes: &[Node], configuration: Option<&ConfigurationDocum
     findings.extend(member::findings(&evidence));
     findings.extend(node::findings(&evidence));
     findings.extend(access::findings(&evidence));
+    if !evidence.has_working_majority() {
+        findings.iter_mut().filter(|finding| finding.needs_leader()).for_each(|finding| finding.postpone(&evidence));
+    }
     findings.sort_by_key(|finding| finding.severity);
     findings
 }
@@ -67,6 +70,20 @@ impl Finding {
     /// Whether the cluster is unhealthy because of it.
     pub(crate) fn is_error(&self) -> bool {
         self.severity == Severity::Error
+    }
+
+    /// Whether its command works only with a leader.
+    fn needs_leader(&self) -> bool {
+        ["cluster add ", "cluster remove ", "cluster upgrade", "round "]
+            .iter()
+            .any(|command| self.command.contains(command))
+    }
+
+    /// Replaces advice that cannot be followed without a majority.
+    fn postpone(&mut self, evidence: &Evidence<'_>) {
+        "keep its data directory, and first bring back a majority of the voters; if that is impossible, recover the cluster"
+            .clone_into(&mut self.advice);
+        self.command = cluster::recovery(evidence);
     }
 
     /// The finding as text, with one line each for what was observed, why it matters, what to do, and the command.
@@ -183,6 +200,17 @@ impl<'a> Evidence<'a> {
     /// Whether a majority of the voters takes part, as far as is known.
     fn has_quorum(self) -> bool {
         self.quorum().is_none_or(Quorum::holds)
+    }
+
+    /// Whether the voters that take part, and have not stopped, are enough to elect a leader, as far as is known.
+    fn has_working_majority(self) -> bool {
+        let has_stopped = |(_, answer): &(&Node, &Answer)| answer.role == "voter" && answer.cannot_write();
+        let stopped = self.own_answers().filter(has_stopped).count();
+        match self.quorum() {
+            Some(quorum) => quorum.answering.saturating_sub(stopped) >= quorum.needed,
+            // A member that has stopped does not list the members.
+            None => stopped == 0,
+        }
     }
 
     /// Whether the cluster has ever had all of its initial voters, as far as is known.

@@ -56,8 +56,8 @@ fn no_cluster(evidence: &Evidence<'_>) -> Finding {
         let size = [5, 3, 1].into_iter().find(|size| *size <= evidence.nodes.len()).unwrap_or_default();
         let endpoints = endpoints(&evidence.nodes[..size]).join(",");
         (
-            "if there was a cluster before, these are not its disks: check --data-dir and the mounts; otherwise create one \
-             from 1, 3 or 5 of these nodes"
+            "if there was a cluster before, these are not its disks: check --data-dir and the mounts, and add any node \
+             that still has data to --endpoints; otherwise create one from 1, 3 or 5 of these nodes"
                 .to_owned(),
             format!("silhouettectl cluster create --endpoints {endpoints}"),
         )
@@ -136,6 +136,12 @@ pub(super) fn creation(evidence: &Evidence<'_>) -> String {
     command_to_create(id, evidence.nodes, size)
 }
 
+/// The command that shows what a recovery would do. Empty nodes are not discovered, so it names all that answer.
+pub(super) fn recovery(evidence: &Evidence<'_>) -> String {
+    let answering = endpoints(evidence.answers().map(|(node, _)| node));
+    format!("silhouettectl cluster recover --dry-run --endpoints {}", answering.join(","))
+}
+
 /// Names the nodes that answer, or else the known ones, if their number is the cluster's size.
 fn command_to_create(id: &str, nodes: &[Node], size: usize) -> String {
     let answering = endpoints(nodes.iter().filter(|node| node.answer.is_some()));
@@ -177,11 +183,15 @@ fn no_quorum(evidence: &Evidence<'_>) -> Option<Finding> {
     };
     let can_return = quorum.answering + silent.len() >= quorum.needed;
     let mut advice = if can_return {
-        format!("start these members with the disks they had; none can be replaced until then: {}", named(&silent))
+        format!(
+            "start these members with the disks they had; none can be replaced until then: {}; if those disks are lost for \
+             good, see cluster recover --help",
+            named(&silent)
+        )
     } else {
         format!(
-            "mount the disks that these members had, and start them: {}; if a majority of disks is lost for good, so \
-             is the cluster: read the rounds that it still serves, then create a new one from empty nodes",
+            "mount the disks that these members had, and start them: {}; if a majority of the disks is lost for \
+             good, recover the cluster from one that is left",
             named(&lost)
         )
     };
@@ -194,7 +204,7 @@ fn no_quorum(evidence: &Evidence<'_>) -> Option<Finding> {
         seen: format!("{} of {} voters answer, and a majority is {}", quorum.answering, quorum.voters, quorum.needed),
         matters: "nothing can be started, published or sealed until a majority is back; Ready rounds can still be read",
         advice,
-        command: "silhouettectl cluster members".to_owned(),
+        command: if can_return { "silhouettectl cluster members".to_owned() } else { recovery(evidence) },
     })
 }
 

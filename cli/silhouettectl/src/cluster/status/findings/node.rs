@@ -2,7 +2,12 @@
 
 use indicatif::BinaryBytes;
 
-use super::{Evidence, Finding, Severity, access::is_revoked, cluster::waiting, node_name};
+use super::{
+    Evidence, Finding, Severity,
+    access::is_revoked,
+    cluster::{recovery, waiting},
+    node_name,
+};
 use crate::cluster::{
     members::{ConfigurationDocument, MemberDocument},
     status::{Answer, Check, Degradation, Node},
@@ -21,7 +26,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> Vec<Finding> {
 fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding> {
     let mut findings: Vec<_> = not_taking_part(evidence, node, answer).into_iter().collect();
     let failing = answer.checks.iter().filter(|check| !check.ok && needs_own_finding(evidence, answer, &check.name));
-    findings.extend(failing.map(|check| failed(node, answer, check)));
+    findings.extend(failing.map(|check| failed(evidence, node, answer, check)));
     let repairable = answer.degradations.iter().filter(|damage| !answer.lost_rounds.contains(&damage.round_id));
     findings.extend(repairable.map(|degradation| damaged(node, answer, degradation)));
     findings.extend(damaged_storage(evidence, node, answer));
@@ -127,7 +132,7 @@ fn needs_own_finding(evidence: &Evidence<'_>, answer: &Answer, check: &str) -> b
 
 /// The finding for a failing check: why it matters, what to do, and the command. A check that this version does not
 /// know gets a general one.
-fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
+fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) -> Finding {
     let status = || "silhouettectl cluster status".to_owned();
     let scrape = |name: &str| format!("curl -s http://{}/metrics | grep {name}", answer.addresses.http);
     let (matters, advice, command) = match check.name.as_str() {
@@ -164,10 +169,15 @@ fn failed(node: &Node, answer: &Answer, check: &Check) -> Finding {
             replace(answer),
         ),
         "disk" if check.message.contains("is ahead of its leader") => (
-            "it has stopped serving, and the cluster continues without the writes that only this member has",
-            "to keep those writes, restore all disks again, and start the newest with just enough others to elect a leader; \
-             to give them up, replace this member with a new, empty node",
+            "it has stopped serving, and has writes that other members lack",
+            "to keep those writes, empty the other nodes and run cluster recover, which loses what was written since the \
+             restore; to give them up, replace this member with a new, empty node",
             replace(answer),
+        ),
+        "disk" if check.message.contains("is a copy of a running member") => (
+            "it serves nothing, so that it cannot disturb the cluster of its original",
+            "to make a separate cluster of it, keep one copy, empty the others, and recover; otherwise stop it and delete the copy",
+            recovery(evidence),
         ),
         "disk" if check.message.contains("was moved, unmounted or replaced") => (
             "it has stopped serving, so that its data is not split between two directories",

@@ -379,6 +379,19 @@ fn a_disk_that_has_lost_synced_writes_is_to_be_replaced() {
 }
 
 #[test]
+fn members_that_have_stopped_are_not_to_be_replaced_without_a_majority() {
+    let ahead = |member| {
+        let mut node = leaderless(member);
+        let check = Check { name: "disk".to_owned(), ok: false, message: "it is ahead of its leader".to_owned() };
+        node.answer.as_mut().expect("it answers").checks.push(check);
+        node
+    };
+    let found = findings_of(&[leaderless(1), ahead(2), ahead(3)]);
+    assert!(found.iter().any(|finding| finding.command.starts_with("silhouettectl cluster recover")), "{found:?}");
+    assert!(!found.iter().any(|finding| finding.command.contains("cluster add")), "{found:?}");
+}
+
+#[test]
 fn what_the_leader_sees_of_a_member_is_reported() {
     let leading = |change: fn(&mut Replication)| with(1, |answer| change(&mut answer.replication[0]));
     let lagging = only(findings_of(&[leading(|replication| replication.matched_index = 3_999), node(2), node(3)]));

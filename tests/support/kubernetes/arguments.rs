@@ -62,6 +62,8 @@ pub(super) fn api_server(etcd: SocketAddr, address: SocketAddr, issuer: &str) ->
         "--tls-private-key-file=server.key",
         "--client-ca-file=authority.crt",
         "--authorization-mode=RBAC",
+        // As on OpenShift.
+        "--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
         "--service-account-key-file=service-accounts.pub",
         "--service-account-signing-key-file=signing.key",
         "--service-cluster-ip-range=10.96.0.0/16",

@@ -130,6 +130,7 @@ fn observe(
         obstacles: BTreeMap::new(),
         lockouts: BTreeMap::new(),
         cluster: None,
+        foreign_addresses: members::foreign_addresses(subject.name, subject.namespace, reports),
         tls: TlsSeen::default(),
         version: reports.values().find_map(|report| members::version(&report.identity)),
         rolling_elsewhere: None,

@@ -31,6 +31,8 @@ pub struct Observed {
     pub lockouts: BTreeMap<Ordinal, String>,
     /// The cluster as its leader sees it, or else as the node with the newest configuration sees it.
     pub cluster: Option<ClusterSeen>,
+    /// The peer addresses that the cluster has recorded for members, where they are not those of their pods.
+    pub foreign_addresses: BTreeMap<Ordinal, String>,
     pub tls: TlsSeen,
     /// The Silhouette version of the first node that answers.
     pub version: Option<String>,
@@ -308,6 +310,11 @@ impl NodeHealth {
     /// only one with the newest data.
     pub fn is_ahead_of_leader(&self) -> bool {
         self.disk_fault.as_ref().is_some_and(|fault| fault.contains(silhouette_proto::AHEAD_OF_LEADER))
+    }
+
+    /// Whether the member has stopped because its volume is a copy, whose original runs elsewhere.
+    pub fn is_copy(&self) -> bool {
+        self.disk_fault.as_ref().is_some_and(|fault| fault.contains(silhouette_proto::COPY_OF_RUNNING_MEMBER))
     }
 }
 

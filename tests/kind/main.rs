@@ -14,6 +14,7 @@ mod mistakes;
 mod monitoring;
 mod publishing;
 mod reaching;
+mod recovering;
 mod refreshing;
 mod resizing;
 mod resting;

@@ -132,8 +132,8 @@ fn write_annotations(page: &mut String) {
     .ok();
     writeln!(
         page,
-        "| `{START_AGAIN_WITHOUT}` | The cluster's ID from `status.clusterId` | Confirms that the cluster's data is \
-         lost; the operator may create a new cluster |"
+        "| `{START_AGAIN_WITHOUT}` | The cluster's ID from `status.clusterId` | Gives that cluster up, so that the \
+         operator may adopt a recovered cluster, or create a new one if every disk is empty |"
     )
     .ok();
     writeln!(

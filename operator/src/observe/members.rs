@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use silhouette_proto::v1::{Configuration, Identity, Member, MemberState, Progress};
+use silhouette_proto::v1::{Addresses, Configuration, Identity, Member, MemberState, Progress};
 
 use super::{ObserveError, replicas};
 use crate::{
@@ -145,10 +145,31 @@ pub(super) fn answer(report: &NodeReport) -> Option<Answer> {
 
 /// Whether the answer comes from this pod's node, and not from one that was assigned the address of a deleted pod.
 pub(super) fn is_of_pod(identity: &Identity, namespace: &str, pod: &str) -> bool {
-    let host = identity.addresses.as_ref().and_then(|addresses| addresses.peer.rsplit_once(':')).map(|(host, _)| host);
+    identity.name == pod && is_address_of_pod(identity.addresses.as_ref(), namespace, pod)
+}
+
+fn is_address_of_pod(addresses: Option<&Addresses>, namespace: &str, pod: &str) -> bool {
+    let host = addresses.and_then(|addresses| addresses.peer.rsplit_once(':')).map(|(host, _)| host);
     // The parts are the pod's name, the headless Service's name, the namespace, and the cluster domain.
     let mut parts = host.into_iter().flat_map(|host| host.split('.'));
-    identity.name == pod && parts.next() == Some(pod) && parts.nth(1) == Some(namespace)
+    parts.next() == Some(pod) && parts.nth(1) == Some(namespace)
+}
+
+/// The peer addresses of members that are not those of their pods, as after a restore of volumes into another namespace.
+pub(super) fn foreign_addresses(
+    name: &str,
+    namespace: &str,
+    reports: &BTreeMap<Ordinal, NodeReport>,
+) -> BTreeMap<Ordinal, String> {
+    let views = reports.values().filter_map(MemberView::of);
+    let latest = views.max_by_key(|view| (view.leads(), view.configuration.conf_index));
+    let members = latest.into_iter().flat_map(|view| &view.configuration.members);
+    let foreign = members.filter(|member| {
+        member.state() != MemberState::Joining && !is_address_of_pod(member.addresses.as_ref(), namespace, &member.name)
+    });
+    let with_ordinal =
+        |member: &Member| Some((replicas::ordinal_of_pod(name, &member.name)?, member.addresses.clone()?.peer));
+    foreign.filter_map(with_ordinal).collect()
 }
 
 /// The node's Silhouette version; `None` if it is too long, because it becomes part of the status.

@@ -4,7 +4,7 @@ use super::Situation;
 use crate::{
     api::ByteQuantity,
     desired::MAX_VOTERS,
-    ids::Ordinal,
+    ids::{ClusterId, Ordinal},
     observed::{Answer, Container, MemberSeen, NodeHealth, VolumeSeen},
 };
 
@@ -67,10 +67,9 @@ impl Situation<'_> {
             return self.ahead_of_leader(member.ordinal).or_else(|| self.disk_faults());
         }
         if let Some(fence) = &health.fence {
-            return Some(format!(
-                "{name} is fenced: {fence}; to replace it, annotate the resource with silhouette.dev/replace-member={}",
-                member.id
-            ));
+            let remedy =
+                format!("to replace it, annotate the resource with silhouette.dev/replace-member={}", member.id);
+            return Some(format!("{name} is fenced: {fence}; {}", self.if_led(remedy)));
         }
         health.unmet.as_ref().map(|unmet| format!("{name} is not Ready: it {unmet}"))
     }
@@ -79,9 +78,9 @@ impl Situation<'_> {
     pub(crate) fn storage_damage(&self, ordinal: Ordinal) -> Option<String> {
         let damage = self.health(ordinal)?.storage_damage.as_ref()?;
         let remedy = if self.voters() > 1 {
-            "delete its claim to move the member to a new volume"
+            self.if_led("delete its claim to move the member to a new volume".to_owned())
         } else {
-            "no other member has its data, so rebuild the cluster on a new volume"
+            "no other member has its data, so rebuild the cluster on a new volume".to_owned()
         };
         Some(format!("{} may not start again: {damage}; {remedy}", self.desired.pod(ordinal)))
     }
@@ -90,13 +89,47 @@ impl Situation<'_> {
     pub(super) fn ahead_of_leader(&self, ordinal: Ordinal) -> Option<String> {
         self.health(ordinal).filter(|health| health.is_ahead_of_leader())?;
         let member = self.observed.answer(ordinal).member()?;
+        let give_up =
+            format!("to give up its newer writes, annotate the resource with silhouette.dev/replace-member={member}");
         Some(format!(
             "{} has stopped because it is ahead of its leader, as happens when volumes are restored from snapshots of \
-             different moments, and its volume is kept; to keep its newer writes, restore again, with only the newest volume \
-             and just enough others for a majority; to give them up, annotate the resource with \
-             silhouette.dev/replace-member={member}",
-            self.desired.pod(ordinal)
+             different moments, and its volume is kept; see \"Disks were restored from snapshots\" in the manual for how to \
+             recover from one volume; {}",
+            self.desired.pod(ordinal),
+            self.if_led(give_up)
         ))
+    }
+
+    /// A remedy that replaces a member, which only a leader can do.
+    fn if_led(&self, remedy: String) -> String {
+        if self.led().is_some() { remedy } else { "no member can be replaced without a leader".to_owned() }
+    }
+
+    /// The commands that recover the cluster from one volume, once all other pods have empty ones.
+    pub(crate) fn recovery_commands(&self) -> String {
+        let (name, id) = (&self.desired.name, self.identity.cluster().map_or("ID", |id| id.0.as_str()));
+        format!(
+            "see what would be lost with `kubectl silhouette ctl {name} cluster recover --dry-run`, repeat that with --yes in \
+             place of --dry-run, and then run `kubectl annotate slc {name} --overwrite silhouette.dev/start-again-without={id}`"
+        )
+    }
+
+    /// Which clusters are in conflict, and what would help. The volumes of a recovered cluster must not be taken for strays.
+    pub(crate) fn conflict(&self, ids: &[ClusterId]) -> String {
+        let (answered, names) = (self.observed.answered_ids(), ids.iter().map(|id| id.0.as_str()).collect::<Vec<_>>());
+        let only_on_record: Vec<_> = ids.iter().filter(|id| !answered.contains(id)).collect();
+        let remedy = match (answered.first(), &only_on_record[..]) {
+            (Some(present), [earlier]) if answered.len() == 1 => format!(
+                "if {present} was recovered from {earlier}, annotate the resource with \
+                 silhouette.dev/start-again-without={earlier}; otherwise move the other cluster's claims away"
+            ),
+            _ => "move the other cluster's claims away".to_owned(),
+        };
+        format!(
+            "disks, claims and status name {} different clusters ({}); the operator does nothing until only one is left: {remedy}",
+            ids.len(),
+            names.join(", ")
+        )
     }
 
     /// The nodes that have stopped because of their disks, and what would help.

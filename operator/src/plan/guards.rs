@@ -241,14 +241,7 @@ fn volumes_move_one_at_a_time(situation: &Situation<'_>, action: &Action) -> Opt
 /// If the disks belong to two clusters, any step could destroy one of them.
 fn disks_belong_to_one_cluster(situation: &Situation<'_>, _: &Action) -> Option<Blocker> {
     let Identity::Conflict(ids) = &situation.identity else { return None };
-    let ids: Vec<&str> = ids.iter().map(|id| id.0.as_str()).collect();
-    let message = format!(
-        "disks, claims and status name {} different clusters ({}); the operator does nothing until only one is left: \
-         move the other cluster's claims away",
-        ids.len(),
-        ids.join(", ")
-    );
-    Some(Blocker::new(BlockerCode::ClusterIdConflict, message))
+    Some(Blocker::new(BlockerCode::ClusterIdConflict, situation.conflict(ids)))
 }
 
 /// While a cluster is on record, no new one is founded: its disks may come back.

@@ -17,16 +17,7 @@ pub(super) fn stalled(situation: &Situation<'_>, plan: &Plan) -> Option<Explanat
         return tls.problem.clone().map(|problem| ("CertificateRefused", problem));
     }
     match &plan.identity {
-        Identity::Conflict(ids) => {
-            let ids: Vec<&str> = ids.iter().map(|id| id.0.as_str()).collect();
-            let message = format!(
-                "disks, claims and status name {} different clusters ({}); the operator does nothing until only one is \
-                 left: move the other cluster's claims away",
-                ids.len(),
-                ids.join(", ")
-            );
-            Some((BlockerCode::ClusterIdConflict.as_str(), message))
-        }
+        Identity::Conflict(ids) => Some((BlockerCode::ClusterIdConflict.as_str(), situation.conflict(ids))),
         Identity::DataLost(id) => {
             let message = format!(
                 "cluster {id} is on record, but every disk is empty; to start again without its data, annotate the \
@@ -37,10 +28,31 @@ pub(super) fn stalled(situation: &Situation<'_>, plan: &Plan) -> Option<Explanat
         }
         Identity::Known(_) => {
             let last_disk = || if plan.next().is_none() { blocker(BlockerCode::LastDisk) } else { None };
-            quorum_lost(situation).or_else(|| disks_failed(situation)).or_else(last_disk)
+            copied_volumes(situation)
+                .or_else(|| quorum_lost(situation))
+                .or_else(|| disks_failed(situation))
+                .or_else(last_disk)
         }
         Identity::Unknown => None,
     }
+}
+
+/// Whether the volumes are those of a cluster at other addresses. Nodes stop by themselves only if they reach their originals.
+fn copied_volumes(situation: &Situation<'_>) -> Option<Explanation> {
+    let Situation { desired, observed, .. } = situation;
+    let copy = observed.replicas.iter().find(|(_, replica)| replica.health.is_copy());
+    let copy =
+        copy.map(|(ordinal, _)| format!("the volume of {} is a copy of a running member's", desired.pod(*ordinal)));
+    let foreign = observed.foreign_addresses.first_key_value();
+    let foreign = foreign
+        .map(|(ordinal, address)| format!("the member of {} has the foreign address {address}", desired.pod(*ordinal)));
+    let message = format!(
+        "{}, as after a restore into another namespace; to make a separate cluster, keep one restored volume, delete the other \
+         claims with their pods, {}",
+        copy.or(foreign)?,
+        situation.recovery_commands()
+    );
+    Some(("CopiedVolumes", message))
 }
 
 /// Whether so many voters have lost their disks that the others are not a majority. Silence is not enough: a disk
@@ -61,9 +73,10 @@ fn quorum_lost(situation: &Situation<'_>) -> Option<Explanation> {
     ((voters - lost.len()) * 2 <= voters).then(|| {
         let message = format!(
             "{} of {voters} voters have lost their disks ({}), and a majority is needed; restore their original \
-             volumes",
+             volumes if they still exist; otherwise, to recover from a volume that is left, {}",
             lost.len(),
-            lost.join(", ")
+            lost.join(", "),
+            situation.recovery_commands()
         );
         ("QuorumLost", message)
     })

@@ -164,8 +164,22 @@ fn a_lost_quorum_of_disks_stalls() {
     assert_eq!(
         shown(&demo, ConditionKind::Stalled),
         "Stalled=True QuorumLost: 2 of 3 voters have lost their disks (demo-1, demo-2), and a majority is needed; \
-         restore their original volumes"
+         restore their original volumes if they still exist; otherwise, to recover from a volume that is left, see what \
+         would be lost with `kubectl silhouette ctl demo cluster recover --dry-run`, repeat that with --yes in place of \
+         --dry-run, and then run `kubectl annotate slc demo --overwrite silhouette.dev/start-again-without=c1`"
     );
+}
+
+#[test]
+fn a_copy_and_a_member_with_a_foreign_address_are_never_ready() {
+    let (mut copied, mut mixed) = (Demo::settled(3), Demo::settled(3));
+    copied.replica(1).health.disk_fault = Some(format!("this node {}", silhouette_proto::COPY_OF_RUNNING_MEMBER));
+    mixed.observed.foreign_addresses.insert(Ordinal(1), "demo-1.demo-headless.original.svc:7602".to_owned());
+    for demo in [copied, mixed] {
+        let stalled = shown(&demo, ConditionKind::Stalled);
+        assert!(stalled.starts_with("Stalled=True CopiedVolumes") && stalled.contains("of demo-1"), "{stalled}");
+        assert!(!conditions_of(&demo).holds(ConditionKind::Ready));
+    }
 }
 
 #[test]

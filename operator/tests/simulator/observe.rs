@@ -69,6 +69,7 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
     }
     let cluster = cluster_seen(world, &replicas);
     Observed {
+        foreign_addresses: BTreeMap::new(),
         recorded: world.resource.recorded.clone().map(ClusterId),
         set: world.set.as_ref().map(|set| SetSeen {
             uid: Uid(set.uid.clone()),

@@ -89,6 +89,32 @@ fn naming_a_cluster_as_lost_does_no_harm_to_one_that_answers() {
 }
 
 #[test]
+fn a_recovered_cluster_is_adopted_only_once_the_lost_one_is_given_up() {
+    let mut demo = Demo::settled(3);
+    demo.observed.recorded = Some("c0".into());
+    (0..3).for_each(|ordinal| demo.claim(ordinal).cluster = Some("c0".into()));
+    assert_eq!(demo.next(), "nothing");
+    let blocked = demo.line("annotate/demo-0");
+    assert!(blocked.contains("if c1 was recovered from c0, annotate the resource"), "{blocked}");
+    demo.desired.start_again_without = Some("c0".into());
+    assert_eq!(demo.next(), "annotate demo-0: its claim holds the data of member 1 of cluster c1");
+}
+
+#[test]
+fn a_survivor_is_left_alone_even_if_its_cluster_is_given_up_too_early() {
+    let mut demo = Demo::settled(3);
+    demo.wipe(1);
+    demo.wipe(2);
+    demo.lose_leader();
+    demo.desired.start_again_without = Some(Demo::id());
+    assert_eq!(demo.next(), "nothing");
+    // It restarts to recover.
+    demo.silence(1);
+    demo.observed.cluster = None;
+    assert_eq!(demo.next(), "nothing");
+}
+
+#[test]
 fn a_cluster_whose_resource_and_status_are_new_is_adopted() {
     let mut demo = Demo::settled(3);
     demo.observed.recorded = None;

@@ -49,8 +49,11 @@ pub(crate) struct Turn {
     pub(crate) whole_round_milliseconds: f64,
 }
 
+/// Reads one figure of a turn.
+type Figure = fn(&Turn) -> f64;
+
 impl Turn {
-    fn new(whole_turn: Duration, processor_seconds: f64, whole_rounds: Vec<Duration>) -> Self {
+    fn new(whole_turn: Duration, processor_seconds: f64, whole_rounds: &[Duration]) -> Self {
         let rounds = whole_rounds.len() as f64;
         Self {
             rounds_per_second: rounds / whole_turn.as_secs_f64(),
@@ -70,8 +73,8 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
         theirs.push(etcd_workers::turn(&etcd, &format!("turn-{turn}")).await?);
         plain.push(our_turn(&mut cluster, &format!("plain-{turn}"), Workload::Plain).await?);
     }
-    let medians = |turns: &[Turn], figure: fn(&Turn) -> f64| median(turns.iter().map(figure).collect());
-    let measures: [(&str, &str, fn(&Turn) -> f64); 3] = [
+    let medians = |turns: &[Turn], figure: Figure| median(turns.iter().map(figure).collect());
+    let measures: [(&str, &str, Figure); 3] = [
         ("throughput", "rounds/s", |turn| turn.rounds_per_second),
         ("a whole round", "ms", |turn| turn.whole_round_milliseconds),
         ("the nodes' processor time per round", "ms", |turn| turn.milliseconds_per_round),
@@ -110,8 +113,8 @@ pub(crate) async fn our_turn(cluster: &mut Cluster, name: &str, workload: Worklo
     for (uid, _) in rounds.iter().filter_map(|of_series| of_series.last()) {
         wire.destroyed_by(&uid.to_string(), &members).await?;
     }
-    let whole_rounds = rounds.into_iter().flatten().map(|(_, time)| time).collect();
-    Ok(Turn::new(whole_turn, processor_seconds(&processes)? - before, whole_rounds))
+    let whole_rounds: Vec<_> = rounds.into_iter().flatten().map(|(_, time)| time).collect();
+    Ok(Turn::new(whole_turn, processor_seconds(&processes)? - before, &whole_rounds))
 }
 
 /// The reader has a thread and a connection of its own. Otherwise its lookups would mostly wait behind the tasks of the workers.

@@ -170,7 +170,7 @@ struct Coverage {
 
 impl Coverage {
     fn note(&mut self, machine: &Machine, applied: &ApplyResult) {
-        for round in all_rounds(&machine) {
+        for round in all_rounds(machine) {
             self.phases.insert(round.phase().name().as_str());
             self.reseals = self.reseals.max(round.reseal());
             self.shredded |= round.is_shredded();

@@ -31,7 +31,7 @@ pub(super) async fn turn(etcd: &Etcd, name: &str) -> Result<Turn> {
     };
     let (before, begun) = (processor_seconds(&etcd.process_ids())?, Instant::now());
     let whole_rounds = try_join_all((0..AT_ONCE).map(series)).await?.concat();
-    Ok(Turn::new(begun.elapsed(), processor_seconds(&etcd.process_ids())? - before, whole_rounds))
+    Ok(Turn::new(begun.elapsed(), processor_seconds(&etcd.process_ids())? - before, &whole_rounds))
 }
 
 async fn read(worker: usize, mut watch: Watch) -> Result<Watch> {

@@ -295,11 +295,14 @@ mod tests {
     fn each_other_member_is_empty_or_declared_lost_by_its_name_or_id() {
         let nodes = [voter(1, (1, 9)), empty(2), empty(3)];
         let refused = problem(&nodes, &["node-5"]);
-        assert!(refused.starts_with("no endpoint answers for member 4 (node-4 at node-4:1), so"), "{refused}");
-        assert!(refused.ends_with("pass --lost 4,5 instead"), "{refused}");
+        assert!(
+            refused.starts_with("none of the given endpoints answers for member 4 (node-4 at node-4:1), so"),
+            "{refused}"
+        );
+        assert!(refused.ends_with("pass --lost 4,5"), "{refused}");
         assert_eq!(problem(&nodes, &["4", "node-5"]), "");
         for wrong in ["node-1", "node-6"] {
-            assert!(problem(&nodes, &["4", "5", wrong]).contains("is not another member"), "{wrong}");
+            assert!(problem(&nodes, &["4", "5", wrong]).contains("is not the id or name of another member"), "{wrong}");
         }
     }
 }

@@ -84,8 +84,8 @@ impl Schedule {
         let n = 1 + self.random.u64(..u64::from(ROUNDS)) as u8;
         let member = MemberId(1 + self.random.u64(..4));
         let commands = match self.random.u64(..40) {
-            _ if all_rounds(&machine).count() < usize::from(ROUNDS) => {
-                vec![self.start(all_rounds(&machine).count() as u8 + 1)]
+            _ if all_rounds(machine).count() < usize::from(ROUNDS) => {
+                vec![self.start(all_rounds(machine).count() as u8 + 1)]
             }
             0 if self.random.u64(..6) == 0 => vec![Command::RaiseVersion { version: LATEST_VERSION }],
             0 => vec![self.start(n)],
@@ -153,7 +153,7 @@ impl Schedule {
     /// A member's report after encoding a sealed round, or failing to.
     fn report(&mut self, machine: &Machine, outcomes: &BTreeMap<(RoundUid, u32), EncodingOutcome>) -> Option<Command> {
         let sealed: Vec<_> =
-            all_rounds(&machine).filter(|round| outcomes.contains_key(&(round.uid(), round.reseal()))).collect();
+            all_rounds(machine).filter(|round| outcomes.contains_key(&(round.uid(), round.reseal()))).collect();
         let round = sealed.get(self.random.u64(..sealed.len().max(1) as u64) as usize)?;
         let (uid, reseal) = (round.uid(), round.reseal());
         let outcome = match (self.random.u64(..8), outcomes[&(uid, reseal)]) {

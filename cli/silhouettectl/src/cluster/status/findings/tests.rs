@@ -167,7 +167,7 @@ fn a_lost_majority_is_reported_first_and_the_missing_leader_is_not() {
     let objects: Vec<_> = findings.iter().map(|finding| finding.object.as_str()).collect();
     assert_eq!(objects, ["cluster/c1", "member/1", "member/3"]);
     assert_eq!(findings[0].seen, "1 of 3 voters answer, and a majority is 2");
-    assert!(findings[0].advice.ends_with("1 (127.0.0.1:7611), 3 (127.0.0.1:7613)"), "{}", findings[0].advice);
+    assert!(findings[0].advice.contains(": 1 (127.0.0.1:7611), 3 (127.0.0.1:7613);"), "{}", findings[0].advice);
     assert_eq!(findings[1].matters, "its vote is needed for a majority");
 }
 

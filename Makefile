@@ -42,9 +42,11 @@ LENGTH_FILTER := $(if $(filter short,$(TEST_LENGTH)),--skip long::,$(if $(filter
 # The JUnit reports with the time of each test. nextest chooses this folder.
 TIMES := $(CURDIR)/target/nextest
 
+GET_NEXTEST := tools/get-programs.sh "$(CACHE)/nextest" cargo-nextest
+NEXTEST := "$(CACHE)/nextest/cargo-nextest" nextest run --locked --workspace
+
 # CI sets this variable. Then nextest gives each test a process and a time limit; see .config/nextest.toml.
 ifdef SILHOUETTE_TIME_LIMITS
-NEXTEST := "$(CACHE)/nextest/cargo-nextest" nextest run --locked --workspace
 SYSTEM_TEST := $(NEXTEST) --test-threads $(SYSTEM_TEST_THREADS)
 # For tests that stay with Cargo, such as those that share a Kubernetes. The limit applies to each test program, which names
 # every test that has run for a minute.
@@ -109,7 +111,7 @@ clean: ## Delete the target directory
 	$(CARGO) clean
 
 ##@ Test
-.PHONY: test test-long check ci ci-full ci-extras ci-kind slowest-tests
+.PHONY: test test-long check stress ci ci-full ci-extras ci-kind slowest-tests
 .PHONY: test-programs test-tools test-runner unit doctests python python-package python-interpreter python-environment
 .PHONY: test-arm test-constant-time lint lint-extras audit linters hakari
 
@@ -135,6 +137,19 @@ check: setup ## Format-check, lint and test one crate (CRATE=lists names its fol
 	cd "$(CRATE)" && $(CARGO) fmt --check
 	$(CARGO) clippy --locked --manifest-path "$(CRATE)/Cargo.toml" --all-targets -- -D warnings
 	$(CARGO) test --locked --manifest-path "$(CRATE)/Cargo.toml" --no-fail-fast -- --quiet $(TESTS)
+
+# How often `make stress` runs each test.
+REPEAT := 3
+STALL_SYNCS := $(TARGET)/stall-syncs.so
+
+stress: export SILHOUETTE_STALL_SYNCS = $(STALL_SYNCS)
+stress: export TMPDIR ?= /var/tmp
+stress: programs short-test-tools ## Repeat short tests on one core, with syncs that stall (TESTS=NAME selects some; REPEAT=3; needs Linux)
+	@[ "$$(uname)" = Linux ] || { echo "stress: this needs Linux" >&2; exit 2; }
+	@$(GET_NEXTEST)
+	cc -shared -fPIC -o "$(STALL_SYNCS)" tests/tools/stall_syncs.c
+	$(NEXTEST) --stress-count $(REPEAT) --test-threads 4 --config 'target."cfg(all())".runner = "tests/tools/stressed.sh"' \
+		-- --skip long:: $(TESTS)
 
 LANES := SILHOUETTE_TIME_LIMITS=1 tests/tools/count-skipped.sh .ci/lanes.sh
 
@@ -163,7 +178,7 @@ test-tools: setup test-runner system-test-tools python-environment kubernetes-pr
 
 test-runner:
 ifdef SILHOUETTE_TIME_LIMITS
-	@tools/get-programs.sh "$(CACHE)/nextest" cargo-nextest
+	@$(GET_NEXTEST)
 endif
 
 # The system tests have a target of their own, which limits their threads.

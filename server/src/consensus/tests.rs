@@ -8,6 +8,8 @@ pub(crate) mod network;
 mod recovery;
 mod restored;
 mod single;
+#[cfg(target_os = "linux")]
+mod skipped_syncs;
 mod snapshots;
 
 use std::{

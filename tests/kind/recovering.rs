@@ -1,4 +1,4 @@
-//! The production cluster loses two of its three volumes, and the manual's commands recover it from the third.
+//! Recovery from one volume: after the production cluster has lost the other two, and as a rehearsal in another namespace.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
@@ -12,7 +12,7 @@ use silhouette_harness::{
 };
 use silhouette_tests::{
     documentation::page::Page,
-    kind::{Sandbox, Terminal, cluster_id},
+    kind::{NAME, Sandbox, Terminal, cluster_id, condition, helm},
     kubernetes::TIME_LIMIT,
 };
 
@@ -91,4 +91,42 @@ async fn rounds_lists_and_tokens_outlast_the_loss_of_two_volumes() -> Result<()>
     until_served(&mirror, &key, 1).await?;
     publish_list(&publisher, &mirror, &key, 2).await?;
     terminal.passed().await
+}
+
+#[tokio::test]
+#[ignore = "minutes: make soak-kubernetes"]
+async fn volumes_in_another_namespace_harm_nobody_and_become_a_separate_cluster() -> Result<()> {
+    let (original, copy) = (Sandbox::new().await?, Sandbox::new().await?);
+    // The second cluster only provides the claims to restore into.
+    tokio::try_join!(original.install(3), copy.install(3))?;
+    let (before, round) = (original.settled(3).await?, original.publish("kept").await?);
+    helm(&["uninstall", NAME, "--namespace", copy.name(), "--wait"]).await?;
+    copy.kubectl(&["wait", "--for=delete", "pods", "--all", "--timeout=5m"]).await?;
+    for pod in ["demo-0", "demo-1", "demo-2"] {
+        copy.restore_disk(pod, &original).await?;
+    }
+    original.settled(3).await?;
+
+    copy.apply(3, &[]).await?;
+    let start_again = format!("silhouette.dev/start-again-without={}", cluster_id(&before)?);
+    let stalled = copy.until_reported("Stalled", "CopiedVolumes", &start_again).await?;
+    ensure!(condition(&stalled, "Ready")["status"] == "False", "the copy is Ready");
+    original.publish("beside-the-copy").await?;
+
+    // Follow the advice in the condition's message.
+    copy.kubectl(&["delete", "pvc", "data-demo-1", "data-demo-2", "--wait=false"]).await?;
+    copy.kubectl(&["delete", "pod", "demo-1", "demo-2"]).await?;
+    let recover = async |flag| copy.plugin(&["ctl", NAME, "cluster", "recover", flag]).await;
+    within(TIME_LIMIT, "the empty nodes answer", async || recover("--dry-run").await).await?;
+    recover("--yes").await?;
+    copy.kubectl(&["annotate", "slc", NAME, &start_again]).await?;
+    ensure!(cluster_id(&copy.settled(3).await?)? != cluster_id(&before)?, "the copy has the original's id");
+    copy.answers(&round).await?;
+
+    copy.client()?.delete_round(round.0).await?;
+    original.publish("after-the-rehearsal").await?;
+    original.answers(&round).await?;
+    ensure!(cluster_id(&original.settled(3).await?)? == cluster_id(&before)?, "the original has another id");
+    copy.passed().await?;
+    original.passed().await
 }

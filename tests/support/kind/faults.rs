@@ -1,4 +1,4 @@
-//! Faults of nodes: processes that hang, and disks that lose their data.
+//! Faults of nodes: processes that hang, and disks that lose their data or are copied.
 
 use anyhow::{Context as _, Result};
 
@@ -29,16 +29,42 @@ impl Sandbox {
 
     /// Restarts a pod with an empty volume, as after its disk was replaced. The volume's claim stays.
     pub async fn wipe_disk(&self, pod: &str) -> Result<()> {
-        let machine = self.machine_of(pod).await?;
-        let claim = format!("data-{pod}");
-        let volume = self.kubectl(&["get", "pvc", &claim, "-o", "jsonpath={.spec.volumeName}"]).await?;
-        let path = "jsonpath={.spec.hostPath.path}{.spec.local.path}";
-        let path = kubectl(&["get", "pv", &volume, "-o", path]).await?;
+        let (machine, path) = self.volume_of(pod).await?;
         // The next pod can only run on this machine, and must not start before the volume is empty.
         kubectl(&["cordon", &machine]).await?;
         self.kubectl(&["delete", "pod", pod, "--timeout=2m"]).await?;
         docker(&["exec", &machine, "find", &path, "-mindepth", "1", "-delete"]).await?;
         kubectl(&["uncordon", &machine]).await?;
         Ok(())
+    }
+
+    /// Replaces the volume of a pod that does not run with a snapshot of its namesake's in another namespace.
+    pub async fn restore_disk(&self, pod: &str, original: &Self) -> Result<()> {
+        const ARCHIVE: &str = "/var/snapshot.tar";
+        let ((source, from), (target, to)) = (original.volume_of(pod).await?, self.volume_of(pod).await?);
+        original.pause(pod).await?;
+        docker(&["exec", &source, "tar", "--create", "--file", ARCHIVE, "--directory", &from, "."]).await?;
+        original.resume(pod).await?;
+        let in_transit = self.write("snapshot.tar", "")?.display().to_string();
+        docker(&["cp", &format!("{source}:{ARCHIVE}"), &in_transit]).await?;
+        docker(&["cp", &in_transit, &format!("{target}:{ARCHIVE}")]).await?;
+        docker(&["exec", &target, "find", &to, "-mindepth", "1", "-delete"]).await?;
+        docker(&["exec", &target, "tar", "--extract", "--file", ARCHIVE, "--directory", &to]).await?;
+        // A backup tool restores the claim's annotations too.
+        let claim = format!("pvc/data-{pod}");
+        let annotations = &original.get(&claim).await?["metadata"]["annotations"];
+        for name in ["silhouette.dev/cluster-id", "silhouette.dev/member-id"] {
+            let value = annotations[name].as_str().with_context(|| format!("{claim} lacks {name}"))?;
+            self.kubectl(&["annotate", "--overwrite", &claim, &format!("{name}={value}")]).await?;
+        }
+        Ok(())
+    }
+
+    /// The machine that has a pod's volume, and its folder there.
+    async fn volume_of(&self, pod: &str) -> Result<(String, String)> {
+        let volume = self.kubectl(&["get", "pvc", &format!("data-{pod}"), "-o", "jsonpath={.spec.volumeName}"]).await?;
+        let field = async |path: &str| kubectl(&["get", "pv", &volume, "-o", &format!("jsonpath={path}")]).await;
+        let machine = field("{.spec.nodeAffinity.required.nodeSelectorTerms[0].matchExpressions[0].values[0]}").await?;
+        Ok((machine, field("{.spec.hostPath.path}{.spec.local.path}").await?))
     }
 }

@@ -30,7 +30,7 @@ test-charts: programs kubernetes-programs platform-servers ## Test the charts wi
 # In a test, kubelets pull nothing: the image is put on every node. Only long tests need the released programs, the
 # definitions of other projects, a gateway and Helm 3.
 kind-image: kind-programs kind-up debug-image platform-servers \
-	$(if $(TESTS),released-programs operator-of-$(V0_3_COMMIT) platform-definitions traefik helm-3)
+	$(if $(TESTS),released-programs platform-definitions traefik helm-3)
 	@tools/get-programs.sh "$(SILHOUETTE_KIND)/bin" helm
 	kind/enter.sh kind load docker-image silhouette:$(VERSION)
 	kind/worker-image.sh --build-arg PROFILE=dev

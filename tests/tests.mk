@@ -84,11 +84,11 @@ system-test-tools: short-test-tools
 	@tools/setup.sh $(call as-root,faketime)
 	-@! command -v apt-get >/dev/null || tests/tools/fetch-platform.sh "$(SILHOUETTE_TOOLS)/platform" promtool
 
-programs-of = server-of-$(1) graph-of-$(1) operator-of-$(1)
+programs-of = server-of-$(1) graph-of-$(1)
 
-released-programs: $(call programs-of,$(RELEASED_COMMIT))
+released-programs: $(call programs-of,$(RELEASED_COMMIT)) operator-of-$(RELEASED_COMMIT)
 
-V0_7_PROGRAMS := $(call programs-of,$(V0_7_COMMIT))
+V0_7_PROGRAMS := $(call programs-of,$(V0_7_COMMIT)) operator-of-$(V0_7_COMMIT)
 V0_6_PROGRAMS := $(call programs-of,$(V0_6_COMMIT))
 V0_5_PROGRAMS := $(call programs-of,$(V0_5_COMMIT))
 V0_4_PROGRAMS := $(call programs-of,$(V0_4_COMMIT))

@@ -97,36 +97,26 @@ async fn clusters_survive_upgrading_uninstalling_and_reinstalling_the_operator()
     sandbox.passed().await
 }
 
-#[tokio::test]
-#[ignore = "minutes: make soak-kubernetes"]
-async fn a_cluster_of_the_released_operator_is_taken_over_without_a_restart() -> Result<()> {
-    is_taken_over(Version::Released).await
-}
-
-#[tokio::test]
-#[ignore = "minutes: make soak-kubernetes"]
-async fn a_cluster_of_the_operator_0_3_is_taken_over_without_a_restart() -> Result<()> {
-    is_taken_over(Version::V0_3).await
-}
-
-/// Runs a released operator for the sandbox, until the process is dropped. It has the service account of the chart's operator,
+/// Runs the released operator for the sandbox, until the process is dropped. It has the service account of the chart's operator,
 /// which nodes with TLS know it by.
-async fn start_operator(released: Version, sandbox: &Sandbox) -> Result<Process> {
+async fn start_released_operator(sandbox: &Sandbox) -> Result<Process> {
     let kubeconfig = sandbox.write("kubeconfig", &kubectl(&["config", "view", "--raw"]).await?)?;
     let file = format!("--kubeconfig={}", kubeconfig.display());
     let token = kubectl(&["--namespace", SYSTEM, "create", "token", OPERATOR]).await?;
     kubectl(&["config", "set-credentials", OPERATOR, "--token", token.trim(), &file]).await?;
     kubectl(&["config", "set-context", "--current", "--user", OPERATOR, &file]).await?;
-    let mut operator = Command::new(released.program(OPERATOR)?);
+    let mut operator = Command::new(Version::Released.program(OPERATOR)?);
     operator.env("KUBECONFIG", kubeconfig);
     operator.args(["run", "--leader-election=false", "--log-level=warn", "--namespace", sandbox.name()]);
     Process::spawn(&mut operator)
 }
 
-async fn is_taken_over(released: Version) -> Result<()> {
+#[tokio::test]
+#[ignore = "minutes: make soak-kubernetes"]
+async fn a_cluster_of_the_released_operator_is_taken_over_without_a_restart() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     let (before, round) = without_operator(async || {
-        let _operator = start_operator(released, &sandbox).await?;
+        let _operator = start_released_operator(&sandbox).await?;
         sandbox.install(3).await?;
         Ok((sandbox.children().await?, sandbox.publish("kept").await?))
     })
@@ -164,7 +154,7 @@ async fn released_nodes_keep_running_and_their_mirrors_serving_when_the_operator
     let (is_done, (prepared, until_prepared)) = (AtomicBool::new(false), oneshot::channel());
     let upgrade = async {
         let (list, before) = without_operator(async || {
-            let _operator = start_operator(Version::Released, &sandbox).await?;
+            let _operator = start_released_operator(&sandbox).await?;
             let list = install_mirrors(&sandbox, 3, &["--set", &values]).await?.series("blocklist");
             publish(&list, 1).await?;
             let mirrored = sandbox.stranger().await?.series("blocklist");

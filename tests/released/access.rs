@@ -1,7 +1,9 @@
 //! A cluster of a release with TLS, and its folder of certificates, keep working while the nodes are updated.
 
+use std::path::PathBuf;
+
 use anyhow::{Context as _, Result, ensure};
-use silhouette_client::RoundSpec;
+use silhouette_client::{Client, RoundSpec};
 use silhouette_harness::{
     binaries::Version,
     certificates::{Certificates, with_certificate},
@@ -13,25 +15,27 @@ use silhouette_harness::{
 
 use super::mixed_versions::make_leader;
 
-pub(crate) async fn rights_hold_between_versions_and_revocations_are_replicated_after_the_upgrade(
-    version: Version,
-) -> Result<()> {
+/// Forms a cluster with the programs of a release, and issues a worker's token with them.
+async fn secured_by(version: Version) -> Result<(Cluster, Certificates, PathBuf)> {
     let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
     (0..3).for_each(|index| cluster.node_mut(index).change_version(version));
     let certificates = Certificates::create_with(version, &cluster).await?;
     certificates.form(&mut cluster, &Configuration::short_times()).await?;
-    let (control, released) = (cluster.control(), cluster.control().of_version(version));
+    let released = cluster.control().of_version(version);
     let token = certificates.token(&released, "w0", &["--worker", "w0", "--rounds", "ours-*"]).await?;
+    Ok((cluster, certificates, token))
+}
 
-    // 0.2 renews a certificate without keeping a record of the one that its holder still has.
-    certificates.run(&released, &["create", "--client", "worker/gone", "--valid-for", "20m"]).await?.succeeded()?;
-    let laptop = cluster.folder().join("laptop");
-    std::fs::create_dir(&laptop)?;
-    for file in ["ca.crt", "tls.crt", "tls.key"] {
-        std::fs::copy(certificates.path("worker-gone").join(file), laptop.join(file))?;
-    }
-    certificates.run(&released, &["create"]).await?.succeeded()?;
+/// Checks that a worker with that token may publish this round, and no round of others.
+async fn has_its_rights(worker: &Client, round: &str) -> Result<()> {
+    published_by(worker, round, &RoundSpec::for_workers(1), 1).await?;
+    let error = worker.start_round("theirs", &RoundSpec::for_workers(1)).await.err().context("it has more rights")?;
+    ensure!(error.reason() == "FORBIDDEN", "{error}");
+    Ok(())
+}
 
+pub(crate) async fn rights_hold_between_nodes_of_both_versions(version: Version) -> Result<()> {
+    let (mut cluster, certificates, token) = secured_by(version).await?;
     for updated in 0..3 {
         cluster.node_mut(updated).stop().await?;
         cluster.node_mut(updated).change_version(Version::Current);
@@ -42,16 +46,36 @@ pub(crate) async fn rights_hold_between_versions_and_revocations_are_replicated_
             make_leader(&cluster, leader).await?;
             let follower = cluster.endpoints().remove(2 - leader);
             let worker = certificates.client(vec![follower]).discover_members(false).token_file(&token).build()?;
-            published_by(&worker, &format!("ours-{updated}-{leader}"), &RoundSpec::for_workers(1), 1).await?;
-            let error =
-                worker.start_round("theirs", &RoundSpec::for_workers(1)).await.err().context("it has more rights")?;
-            ensure!(error.reason() == "FORBIDDEN", "{error}");
+            has_its_rights(&worker, &format!("ours-{updated}-{leader}")).await?;
         }
     }
 
     let logs = cluster.nodes().iter().map(silhouette_harness::node::Node::log).collect::<Result<String>>()?;
     let line = r#""action":"StartRound","round":"ours-0-2""#;
     ensure!(logs.matches(line).count() == 1, "a forwarded call must have one line in the audit log");
+    cluster.passed();
+    Ok(())
+}
+
+pub(crate) async fn released_tokens_stay_valid_and_released_certificates_can_be_revoked(
+    version: Version,
+) -> Result<()> {
+    let (mut cluster, certificates, token) = secured_by(version).await?;
+    let (control, released) = (cluster.control(), cluster.control().of_version(version));
+
+    // 0.2 renews a certificate without keeping a record of the one that its holder still has.
+    certificates.run(&released, &["create", "--client", "worker/gone", "--valid-for", "20m"]).await?.succeeded()?;
+    let laptop = cluster.folder().join("laptop");
+    std::fs::create_dir(&laptop)?;
+    for file in ["ca.crt", "tls.crt", "tls.key"] {
+        std::fs::copy(certificates.path("worker-gone").join(file), laptop.join(file))?;
+    }
+    certificates.run(&released, &["create"]).await?.succeeded()?;
+
+    (0..3).for_each(|index| cluster.node_mut(index).change_version(Version::Current));
+    cluster.restart_all().await?;
+    cluster.settled().await?;
+    has_its_rights(&certificates.client(cluster.endpoints()).token_file(&token).build()?, "ours-1").await?;
 
     let revoke = ["revoke", "worker-gone", "--yes"];
     if version == Version::V0_2 {
@@ -61,7 +85,7 @@ pub(crate) async fn rights_hold_between_versions_and_revocations_are_replicated_
     eventually("the cluster is upgraded", async || Ok(cluster.client()?.cluster().upgrade().await?)).await?;
     certificates.run(&control, &revoke).await?.succeeded()?;
     for endpoint in cluster.endpoints() {
-        let client = silhouette_client::Client::builder().endpoint(endpoint).discover_members(false);
+        let client = Client::builder().endpoint(endpoint).discover_members(false);
         let error =
             with_certificate(client, &laptop).build()?.list_rounds().await.err().context("the old copy works")?;
         ensure!(error.reason() == "UNAUTHENTICATED", "{error}");

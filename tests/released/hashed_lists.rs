@@ -4,17 +4,8 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use silhouette_client::lists::{KeyKind, ListBuilder};
 use silhouette_harness::{
-    binaries::Version,
-    cluster::Cluster,
-    configuration::Configuration,
-    control::Control,
-    waiting::eventually,
-    wire::{self, refused},
+    binaries::Version, cluster::Cluster, configuration::Configuration, control::Control, waiting::eventually,
 };
-use silhouette_proto::v1;
-use silhouette_tests::system::states::States;
-
-use super::mixed_versions::mixed_cluster;
 
 const KEY: &str = "phishing.example";
 
@@ -66,27 +57,6 @@ pub(crate) async fn old_clients_and_mirrors_refuse_a_hashed_list_without_a_verdi
         ensure!(both.get(KEY).await?.is_some(), "the list has changed");
     }
     drop(mirror);
-    cluster.passed();
-    Ok(())
-}
-
-pub(crate) async fn an_old_node_gets_no_entry_about_hashed_lists(released: Version) -> Result<()> {
-    let (cluster, old) = mixed_cluster(released).await?;
-    let (client, mut leader) = (cluster.client()?, cluster.node((old + 1) % 3).wire()?);
-    client.cluster().transfer_leader(Some(leader.identity().await?.member_id.to_string().parse()?)).await?;
-    let round_uid = client.series("daily").publish([(KEY, "")]).await?.round.uid.to_string();
-
-    let refusal = refused(leader.start("hashed/1", v1::RoundSpec { hashed: true, ..wire::spec(1) }).await)?;
-    ensure!(refusal.message.contains("cluster upgrade"), "{refusal:?}");
-    let attach = v1::AttachManifestRequest { round_uid: round_uid.clone(), manifest: "m".into(), ..Default::default() };
-    ensure!(refused(leader.rounds.attach_manifest(attach).await)?.reason == "INVALID_REQUEST");
-    let delete = v1::DeleteRoundRequest { round_uid, unless_in_service: true, ..Default::default() };
-    ensure!(refused(leader.rounds.delete_round(delete.clone()).await)?.reason == "LIST_IN_SERVICE");
-    // The leader checks both conditions, and logs a plain deletion.
-    let only_if_kept_uid = client.series("daily").publish([(KEY, "")]).await?.round.uid.to_string();
-    leader.rounds.delete_round(v1::DeleteRoundRequest { only_if_kept_uid, ..delete }).await?;
-    ensure!(cluster.node(old).wire()?.list().await?.len() == 1, "the old node has not applied the deletion");
-    States::new([7; 32]).are_equal(&cluster).await?;
     cluster.passed();
     Ok(())
 }

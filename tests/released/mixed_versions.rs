@@ -8,6 +8,7 @@ use silhouette_harness::{
     certificates::{Certificates, all_report},
     cluster::Cluster,
     configuration::Configuration,
+    control::Control,
     keys::has_key,
     rounds::{Pairs, check_answers, published, random_pairs},
     traffic::Traffic,
@@ -34,6 +35,15 @@ impl OpenRound {
         client.publish(self.uid, format!("w{worker}"), part.to_vec()).await?;
         Ok(())
     }
+}
+
+/// Starts, publishes and reads a round with the command line.
+async fn run_round(control: &Control, id: &str) -> Result<()> {
+    control.run(&["round", "start", id, "--workers", "1"]).await?.succeeded()?;
+    let publish = ["round", "publish", id, "--worker", "w0", "--from", "-"];
+    control.run_with_input(&publish, "vertex-1\t3\n").await?.succeeded()?;
+    control.run(&["round", "wait", id]).await?.succeeded()?;
+    control.run(&["round", "get", id, "vertex-1", "--expect", "3"]).await?.succeeded()
 }
 
 pub(crate) async fn what_released_nodes_stored_opens_whole(released: Version) -> Result<()> {
@@ -99,15 +109,9 @@ pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(
             states.are_equal(&cluster).await?;
             open.publish(&client, worker).await?;
             worker += 1;
-            // Commands of both versions work with nodes of both.
             for version in [from, to] {
-                let control = cluster.control().of_version(version);
                 let id = format!("by-command-{worker}-{version:?}").to_lowercase();
-                control.run(&["round", "start", &id, "--workers", "1"]).await?.succeeded()?;
-                let publish = ["round", "publish", &id, "--worker", "w0", "--from", "-"];
-                control.run_with_input(&publish, "vertex-1\t3\n").await?.succeeded()?;
-                control.run(&["round", "wait", &id]).await?.succeeded()?;
-                control.run(&["round", "get", &id, "vertex-1", "--expect", "3"]).await?.succeeded()?;
+                run_round(&cluster.control().of_version(version), &id).await?;
             }
         }
     }
@@ -130,6 +134,15 @@ pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(
         check_answers(&alone, uid, &pairs, Mode::Download).await?;
     }
     cluster.passed();
+    Ok(())
+}
+
+pub(crate) async fn the_command_line_of_each_version_works_with_a_node_of_the_other(released: Version) -> Result<()> {
+    for (of_node, of_command) in [(Version::Current, released), (released, Version::Current)] {
+        let cluster = Cluster::running(of_node, 1, Configuration::short_times()).await?;
+        run_round(&cluster.control().of_version(of_command), "levels").await?;
+        cluster.passed();
+    }
     Ok(())
 }
 

@@ -34,11 +34,8 @@ pub(crate) async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it(re
     node.stop().await?;
     node.change_version(released);
     let (status, log) = node.run_until_exit().await?;
-    let reason = match released {
-        Version::V0_1 => "written by silhouette 0.2 or later: install that again",
-        _ => &format!("belongs to a cluster of version {LATEST_VERSION}"),
-    };
-    ensure!(!status.success() && log.contains(reason), "{log}");
+    let reason = format!("belongs to a cluster of version {LATEST_VERSION}");
+    ensure!(!status.success() && log.contains(&reason), "{log}");
     node.change_version(Version::Current);
     node.start().await?;
     cluster.settled().await?;

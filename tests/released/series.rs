@@ -112,6 +112,18 @@ pub(crate) async fn both_versions_read_a_plain_round_at_every_node(released: Ver
     Ok(())
 }
 
+pub(crate) async fn old_clients_publish_a_series_and_read_a_plain_round(released: Version) -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let (client, old) = (cluster.client()?, cluster.control().of_version(released));
+    old.run_with_input(&["series", "publish", SERIES, "--from", "-"], "day\tMonday\n").await?.succeeded()?;
+    both_find(released, cluster.node(0), &["series", "get", SERIES, "day", "--mode", "pir"], "Monday").await?;
+    let plain = RoundSpec::for_workers(1).plain();
+    client.wait(client.start_and_publish("plain", &plain, "w0", [("a", "found")]).await?.round).await?;
+    both_find(released, cluster.node(0), &["round", "get", "plain", "a"], "found").await?;
+    cluster.passed();
+    Ok(())
+}
+
 pub(crate) async fn old_nodes_refuse_a_series_and_say_to_update(released: Version) -> Result<()> {
     let cluster = Cluster::running(released, 1, Configuration::short_times()).await?;
     let control = cluster.control();

@@ -4,15 +4,9 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use silhouette_client::{Client, Mode, Traffic};
 use silhouette_harness::{
-    binaries::Version,
-    cluster::Cluster,
-    configuration::Configuration,
-    control::Control,
-    node::Node,
+    binaries::Version, cluster::Cluster, configuration::Configuration, control::Control, node::Node,
     waiting::eventually,
-    wire::{self, refused},
 };
-use silhouette_proto::v1;
 use silhouette_tests::system::states::States;
 
 use super::{
@@ -155,9 +149,7 @@ pub(crate) async fn signed_lists_are_published_and_rolled_back_under_a_leader_of
     Ok(())
 }
 
-pub(crate) async fn a_signed_list_in_parts_survives_an_update_going_back_and_the_upgrade(
-    released: Version,
-) -> Result<()> {
+pub(crate) async fn a_signed_list_in_parts_survives_an_update_and_going_back(released: Version) -> Result<()> {
     let cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
     cluster.control().run(&["cluster", "limits", SMALL_ROUNDS]).await?.succeeded()?;
     let mut deployment = Deployment::new(cluster, released, [0, 1]).await?;
@@ -168,10 +160,7 @@ pub(crate) async fn a_signed_list_in_parts_survives_an_update_going_back_and_the
     deployment.publish(Version::Current, &["updated", "mistake"]).await?;
     deployment.roll_back(Version::Current, "updated").await?;
     deployment.publish(Version::Current, &["mistake"]).await?;
-    deployment.takes_the_queries_of(released).await.context("before the upgrade")?;
-    if released == Version::V0_5 {
-        shares_no_seed(&deployment.cluster).await?;
-    }
+    deployment.takes_the_queries_of(released).await?;
 
     deployment.restart_as(released).await?;
     deployment.all_serve("mistake").await.context("after going back")?;
@@ -179,26 +168,9 @@ pub(crate) async fn a_signed_list_in_parts_survives_an_update_going_back_and_the
     deployment.publish(released, &["back"]).await?;
 
     deployment.restart_as(Version::Current).await?;
-    // Later releases already have the latest cluster version.
-    if released == Version::V0_5 {
-        let (control, upgrade) = (deployment.cluster.control(), ["cluster", "upgrade", "--yes", "--error-unchanged"]);
-        eventually("the cluster is upgraded", async || control.run(&upgrade).await?.succeeded()).await?;
-    }
     deployment.roll_back(Version::Current, "updated").await?;
-    deployment.take_turns().await.context("after the upgrade")?;
+    deployment.take_turns().await.context("after the second update")?;
     deployment.passed();
-    Ok(())
-}
-
-/// Checks that nodes below cluster version 7 neither send nor accept the fields for shared seeds.
-async fn shares_no_seed(cluster: &Cluster) -> Result<()> {
-    let mut node = cluster.node(0).wire()?;
-    let listed = node.rounds.list_rounds(v1::ListRoundsRequest::default()).await?.into_inner();
-    let has_own_seed = |round: &v1::Round| round.spec.as_ref().is_some_and(|spec| spec.seed_of_uid.is_empty());
-    ensure!(listed.cluster_version == 0 && listed.rounds.iter().all(has_own_seed), "{listed:?}");
-    let spec = v1::RoundSpec { hashed: true, seed_of_uid: listed.rounds[0].round_uid.clone(), ..wire::spec(1) };
-    let refusal = refused(node.start(&format!("{SERIES}/1000000"), spec).await)?;
-    ensure!(refusal.message.contains("cluster upgrade"), "{refusal:?}");
     Ok(())
 }
 

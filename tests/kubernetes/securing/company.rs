@@ -93,37 +93,6 @@ async fn provided() -> Result<Fixture> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.2: make soak"]
-async fn a_certificate_with_only_host_names_is_used_once_a_node_of_0_2_is_updated() -> Result<()> {
-    let (mut fixture, company) = (provided().await?, Company::new()?);
-    let first = company.issue(&fixture, "own", for_nodes(&fixture)?).await?;
-    let _operator = fixture.operator(&[]).await?;
-    fixture.run(Version::V0_2).await?;
-    let service = fixture.service();
-    let second = company.issue(&fixture, "own", for_hosts(&[OUTSIDE, &service])?).await?;
-    fixture.until_reported("Encrypted", "TlsOnly", "as long as nodes of version 0.2 may run").await?;
-    until_installed(&fixture, &first, &Value::Null).await?;
-
-    let node = fixture.node()?;
-    node.stop().await?;
-    node.change_version(Version::Current);
-    node.start().await?;
-    fixture.until_reported("Ready", "CertificateNotRead", "does not know the next certificate's host yet").await?;
-    until_installed(&fixture, &second, &json!([{ "host": service }])).await?;
-    // The operator also reaches a node that starts with it.
-    fixture.node()?.stop().await?;
-    fixture.until_reported("Quorate", "NobodyAnswers", "").await?;
-    fixture.node()?.start().await?;
-    fixture.until_reported("Ready", "AsAskedFor", "").await?;
-    fixture.until_accepted(&fixture.token("reader").await?).await?;
-
-    let third = company.issue(&fixture, "own", for_nodes(&fixture)?).await?;
-    until_installed(&fixture, &third, &Value::Null).await?;
-    fixture.passed();
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn renewals_lock_no_client_out_and_expiry_is_judged_by_the_whole_chain() -> Result<()> {
     let (mut fixture, mut company) = (provided().await?, Company::new()?);
     let service = fixture.service();

@@ -74,23 +74,13 @@ async fn nodes_follow_an_issuer_that_changes_its_keys_and_outlast_its_failures()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clusters_are_founded_in_every_mode_although_the_api_server_publishes_no_keys() -> Result<()> {
-    are_founded_without_keys(Version::Released).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs 0.3: make soak"]
-async fn clusters_of_version_0_3_are_founded_although_the_api_server_publishes_no_keys() -> Result<()> {
-    are_founded_without_keys(Version::V0_3).await
-}
-
-async fn are_founded_without_keys(released: Version) -> Result<()> {
     let (kubernetes, issuer) = (Kubernetes::start_with_issuer("not-a-url").await?, Issuer::start().await?);
     issuer.answer(Answer::Keys(vec![kubernetes.signing_key().await?]));
     let (url, authority) = (format!("{}/keys", issuer.url()), issuer.authority().display().to_string());
     for (tls, version) in [
-        (json!({ "mode": "Managed" }), released),
+        (json!({ "mode": "Managed" }), Version::Released),
         (json!({ "mode": "Provided", "secretName": "demo-issued" }), Version::Current),
-        (json!({ "mode": "CertManager", "issuerRef": { "name": "corp" } }), released),
+        (json!({ "mode": "CertManager", "issuerRef": { "name": "corp" } }), Version::Released),
     ] {
         let mut fixture = Fixture::new(Namespace::of(kubernetes.clone()).await?, &tls).await?;
         fixture.allow_certificates().await?;

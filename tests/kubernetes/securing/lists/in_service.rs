@@ -99,29 +99,3 @@ async fn another_signer_is_refused_with_a_public_key_and_reported_without_one() 
     fixture.passed();
     Ok(())
 }
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "make soak PARTS=released-0.5"]
-async fn the_image_of_version_0_5_publishes_a_list_that_its_node_does_not_describe() -> Result<()> {
-    let (mut fixture, source) = (Fixture::for_lists().await?, Source::start("one.example\n").await?);
-    let mut list = signed_list(&fixture.replace_key(&source).await?);
-    (list["url"], list["secretName"]) = (json!(source.origin), Value::Null);
-    fixture.set_lists(&[&list]).await?;
-    let _operator = fixture.operator(&[]).await?;
-    fixture.run(Version::V0_5).await?;
-    fixture.run_next_pod_with(Version::V0_5).await?;
-    fixture.until_reported("ListsFresh", "Fresh", "").await?;
-    let status = fixture.list_status().await?;
-    ensure!(status.round.is_none() && status.warnings.concat().contains("publicKey has no effect"), "{status:?}");
-    fixture.until_suspended(false).await?;
-    ensure!(fixture.jobs().await?.len() == 1, "the list counts as missing");
-
-    list["allow"] = json!(["one.example"]);
-    fixture.set_lists(&[&list]).await?;
-    fixture.run_next_pod_with(Version::V0_5).await?;
-    fixture.until_reported("ListsFresh", "PublicationFailed", "--allow").await?;
-    let warnings = fixture.list_status().await?.warnings;
-    ensure!(warnings.len() == 2 && warnings[1].ends_with("version 0.6 or later, because of allow"), "{warnings:?}");
-    fixture.passed();
-    Ok(())
-}

@@ -51,11 +51,13 @@ struct State {
 struct Line {
     time_per_byte: Duration,
     busy_until: Option<Instant>,
+    bytes_carried: usize,
 }
 
 impl Line {
     /// Returns when these bytes will have left.
     fn reserve(&mut self, bytes: usize) -> Instant {
+        self.bytes_carried += bytes;
         let start = self.busy_until.map_or_else(Instant::now, |busy_until| busy_until.max(Instant::now()));
         *self.busy_until.insert(start + self.time_per_byte * bytes as u32)
     }
@@ -131,6 +133,11 @@ impl Simulation {
     /// How many connections clients have opened.
     pub(crate) fn connections(&self) -> u64 {
         self.0.lock().connections
+    }
+
+    /// How many bytes clients have sent, with all headers.
+    pub(crate) fn bytes_sent(&self) -> usize {
+        self.0.lock().uplink.bytes_carried
     }
 
     fn connect(&self, address: &str) -> Option<DuplexStream> {

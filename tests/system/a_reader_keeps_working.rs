@@ -60,11 +60,6 @@ async fn comes_to_read(series: &Series, number: u64, possibly_old: bool) -> Resu
     .await
 }
 
-/// The number of single checks that take as many bytes as a download.
-fn checks_per_download(shape: &Shape) -> u64 {
-    (shape.encoding_bytes() - shape.hint_bytes()).div_ceil(shape.query_bytes() + shape.answer_bytes())
-}
-
 /// A node that serves signed lists of hashes. The value of each entry is the id of its list.
 struct Provider {
     cluster: Cluster,

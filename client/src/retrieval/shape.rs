@@ -179,6 +179,10 @@ pub(super) mod tests {
     pub(in crate::retrieval) fn wire(seed: u8, pairs: u64) -> v1::Shape {
         let capacity = public_capacity(pairs, None).expect("a capacity");
         let plan = Plan::new(capacity, ValueLayout::Fixed { bytes: 8 }, 6).expect("a plan");
+        wire_of_plan(seed, &plan)
+    }
+
+    pub(in crate::retrieval) fn wire_of_plan(seed: u8, plan: &Plan) -> v1::Shape {
         let (dimensions, lwe) = (plan.shape(), plan.lwe());
         v1::Shape {
             round_uid: uid(seed).to_string(),

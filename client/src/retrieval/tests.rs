@@ -3,6 +3,7 @@
 mod busy_servers;
 mod connections;
 mod node;
+mod privacy;
 mod probes;
 mod scenario;
 mod silent_servers;

@@ -7,9 +7,11 @@ use futures_util::{
     StreamExt as _,
     stream::{self, BoxStream},
 };
+use prost::Message;
+use silhouette_lists::{DEFAULT_FINGERPRINT_BYTES, List, RoundLimits, Signing, SigningKey};
 use silhouette_pir::{
-    Database, Plan, hint_digest,
-    okvs::{CellSeed, HashSeed, ValueLayout, encode},
+    Database, HintSize, Plan, hint_digest,
+    okvs::{CellSeed, HashSeed, ValueLayout, encode, public_capacity},
 };
 use silhouette_proto::v1::{
     self, MemberState,
@@ -22,7 +24,7 @@ use tonic::{Request, Response, Status, transport::Server};
 use tonic_web::GrpcWebLayer;
 
 use crate::{
-    retrieval::shape::tests::{uid, wire},
+    retrieval::shape::tests::{uid, wire, wire_of_plan},
     simulation::{Host, Simulation},
 };
 
@@ -37,6 +39,8 @@ pub(super) struct HeldRound {
     hint: Bytes,
     encoding: Bytes,
     database: Database,
+    /// Empty unless it is a hashed list.
+    manifest: Bytes,
 }
 
 impl HeldRound {
@@ -48,21 +52,48 @@ impl HeldRound {
     pub(super) fn with_pairs(seed: u8, pairs: u64) -> Self {
         let wire = wire(seed, pairs);
         let plan = Plan::new(wire.capacity, ValueLayout::Fixed { bytes: 8 }, 6).expect("a plan");
-        let pairs: Vec<_> = (0..pairs).map(|pair| (format!("vertex-{pair}"), pair.to_le_bytes())).collect();
+        let pairs: Vec<_> =
+            (0..pairs).map(|pair| (format!("vertex-{pair}").into(), pair.to_le_bytes().into())).collect();
+        Self::encoded(seed, &plan, &pairs, v1::Shape { downloads: v1::Downloads::Forbidden.into(), ..wire })
+    }
+
+    /// A hashed list in one part, with a signature that never expires.
+    pub(super) fn of_list(list: List, key: &SigningKey) -> Self {
+        let limits = RoundLimits { max_value_bytes: u16::MAX.into(), max_bytes_per_round: 1 << 30 };
+        let list = list.plan(DEFAULT_FINGERPRINT_BYTES, limits).expect("a plan for the list");
+        let (buckets, draft) = list.fill(0).expect("its entries fit");
+        let pairs: Vec<_> = buckets.pairs().collect();
+        let (capacity, bytes) =
+            (public_capacity(pairs.len() as u64, None).expect("a capacity"), pairs[0].1.len() as u32);
+        let plan = Plan::with_hint_size(capacity, ValueLayout::Fixed { bytes }, 1, HintSize::Small).expect("a plan");
+        let wire = v1::Shape {
+            value_length: Some(v1::shape::ValueLength::FixedValueBytes(bytes)),
+            expected_lookups: 1,
+            small_hint: true,
+            hashed: true,
+            ..wire_of_plan(1, &plan)
+        };
+        let round = Self::encoded(1, &plan, &pairs, wire);
+        let part = draft.finish("daily/1".to_owned(), round.shape.clone()).expect("the round fits the list");
+        let signing = Signing { key, signed_ms: 1, expires_ms: u64::MAX };
+        Self { manifest: list.manifest(vec![part], v1::ValueType::Unspecified, Some(signing)), ..round }
+    }
+
+    /// Encodes pairs as a node does, and completes their description.
+    fn encoded(seed: u8, plan: &Plan, pairs: &[(Vec<u8>, Vec<u8>)], wire: v1::Shape) -> Self {
         let (hash_seed, cell_seed) = (HashSeed::from_bytes([seed; 32]), CellSeed::from_bytes([!seed; 32]));
         let accept = |encoding: &_| plan.accepts(encoding, NonZeroUsize::MIN);
-        let encoding = encode(&pairs, plan.shape(), &hash_seed, &cell_seed, NonZeroUsize::MIN, accept);
+        let encoding = encode(pairs, plan.shape(), &hash_seed, &cell_seed, NonZeroUsize::MIN, accept);
         let encoding = encoding.expect("an encoding");
-        let database = Database::new(&plan, &encoding, NonZeroUsize::MIN).expect("it fits the plan");
+        let database = Database::new(plan, &encoding, NonZeroUsize::MIN).expect("it fits the plan");
         let hint = database.hint(NonZeroUsize::MIN).to_bytes();
         let shape = v1::Shape {
             attempt: encoding.parameters().attempt().into(),
             encoding_digest: encoding.digest().to_vec().into(),
             hint_digest: hint_digest(&hint).to_vec().into(),
-            downloads: v1::Downloads::Forbidden.into(),
             ..wire
         };
-        Self { shape, hint: hint.into(), encoding: encoding.to_bytes().into(), database }
+        Self { shape, hint: hint.into(), encoding: encoding.to_bytes().into(), database, manifest: Bytes::new() }
     }
 }
 
@@ -73,6 +104,15 @@ pub(super) struct Received {
     pub(super) requests: u64,
     /// Private queries.
     pub(super) queries: u64,
+}
+
+/// A call, as a node has seen it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Call {
+    pub(super) arrival: Instant,
+    /// Its method, with the offset if it resumes a transfer.
+    pub(super) name: String,
+    pub(super) request: Vec<u8>,
 }
 
 /// A node that runs as long as its test's runtime.
@@ -88,8 +128,7 @@ pub(super) struct Node {
 #[derive(Default)]
 struct State {
     received: Received,
-    /// When each call arrived, and its method, with the offset if it resumes a transfer.
-    calls: Vec<(Instant, String)>,
+    calls: Vec<Call>,
     held_method: Option<&'static str>,
     marks_list: bool,
     /// How often its list was replaced, by one with the same pairs.
@@ -117,8 +156,8 @@ impl Node {
         self.state.borrow().received
     }
 
-    /// The calls since this was last asked, with their times of arrival.
-    pub(super) fn take_calls(&self) -> Vec<(Instant, String)> {
+    /// The calls since this was last asked.
+    pub(super) fn take_calls(&self) -> Vec<Call> {
         let mut calls = Vec::new();
         self.state.send_modify(|state| calls.append(&mut state.calls));
         calls
@@ -144,12 +183,12 @@ impl Node {
     }
 
     /// Records a call, and waits while its method is held.
-    async fn receive(&self, method: &'static str, offset: u64, queries: u64) {
-        let call = if offset == 0 { method.to_owned() } else { format!("{method} from {} KiB", offset >> 10) };
+    async fn receive(&self, method: &'static str, request: &impl Message, offset: u64, queries: u64) {
+        let name = if offset == 0 { method.to_owned() } else { format!("{method} from {} KiB", offset >> 10) };
         self.state.send_modify(|state| {
             state.received.requests += 1;
             state.received.queries += queries;
-            state.calls.push((Instant::now(), call));
+            state.calls.push(Call { arrival: Instant::now(), name, request: request.encode_to_vec() });
         });
         self.state.subscribe().wait_for(|state| state.held_method != Some(method)).await.expect("the node runs");
     }
@@ -170,27 +209,28 @@ impl Retrieval for Node {
     type GetHintStream = Parts<v1::GetHintResponse>;
     type DownloadEncodingStream = Parts<v1::DownloadEncodingResponse>;
 
-    async fn get_shape(&self, _: Request<v1::GetShapeRequest>) -> Answer<v1::GetShapeResponse> {
-        self.receive("GetShape", 0, 0).await;
+    async fn get_shape(&self, request: Request<v1::GetShapeRequest>) -> Answer<v1::GetShapeResponse> {
+        self.receive("GetShape", request.get_ref(), 0, 0).await;
         let State { marks_list: possibly_old, replacements, .. } = *self.state.borrow();
         let (mut shape, round_id) = (self.round.shape.clone(), format!("daily/{}", 1 + replacements));
         if replacements > 0 {
             shape.round_uid = uid(!replacements).to_string();
         }
-        Ok(Response::new(v1::GetShapeResponse { shape: Some(shape), round_id, possibly_old, ..Default::default() }))
+        let manifest = self.round.manifest.clone();
+        Ok(Response::new(v1::GetShapeResponse { shape: Some(shape), round_id, possibly_old, manifest }))
     }
 
     async fn get_hint(&self, request: Request<v1::GetHintRequest>) -> Answer<Self::GetHintStream> {
-        let offset = request.into_inner().offset;
-        self.receive("GetHint", offset, 0).await;
+        let offset = request.get_ref().offset;
+        self.receive("GetHint", request.get_ref(), offset, 0).await;
         Ok(in_parts(&self.round.hint, offset, |part, total_bytes| v1::GetHintResponse { part, total_bytes }))
     }
 
     async fn query(&self, request: Request<v1::QueryRequest>) -> Answer<v1::QueryResponse> {
-        let v1::QueryRequest { query, further_queries, .. } = request.into_inner();
-        self.receive("Query", 0, 1 + further_queries.len() as u64).await;
+        let v1::QueryRequest { query, further_queries, .. } = request.get_ref();
+        self.receive("Query", request.get_ref(), 0, 1 + further_queries.len() as u64).await;
         let answer = |query: &Bytes| self.round.database.answer(query).expect("a query").into();
-        let (answer, further_answers) = (answer(&query), further_queries.iter().map(answer).collect());
+        let (answer, further_answers) = (answer(query), further_queries.iter().map(answer).collect());
         let encoding_digest = self.round.shape.encoding_digest.clone();
         Ok(Response::new(v1::QueryResponse { encoding_digest, answer, further_answers, ..Default::default() }))
     }
@@ -199,8 +239,8 @@ impl Retrieval for Node {
         &self,
         request: Request<v1::DownloadEncodingRequest>,
     ) -> Answer<Self::DownloadEncodingStream> {
-        let offset = request.into_inner().offset;
-        self.receive("DownloadEncoding", offset, 0).await;
+        let offset = request.get_ref().offset;
+        self.receive("DownloadEncoding", request.get_ref(), offset, 0).await;
         let message = |part, total_bytes| v1::DownloadEncodingResponse { part, total_bytes, ..Default::default() };
         Ok(in_parts(&self.round.encoding, offset, message))
     }
@@ -212,8 +252,8 @@ fn unimplemented<T>() -> Answer<T> {
 
 #[tonic::async_trait]
 impl Cluster for Node {
-    async fn list_members(&self, _: Request<v1::ListMembersRequest>) -> Answer<v1::ListMembersResponse> {
-        self.receive("ListMembers", 0, 0).await;
+    async fn list_members(&self, request: Request<v1::ListMembersRequest>) -> Answer<v1::ListMembersResponse> {
+        self.receive("ListMembers", request.get_ref(), 0, 0).await;
         let addresses = v1::Addresses { client: self.address.clone(), ..v1::Addresses::default() };
         let state = MemberState::Voter.into();
         let itself = v1::Member { member_id: 1, addresses: Some(addresses), state, ..v1::Member::default() };

@@ -7,7 +7,11 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::{Node, node::HeldRound, open_round};
+use super::{
+    Node,
+    node::{Call, HeldRound},
+    open_round,
+};
 use crate::{Client, ClientBuilder, Error, Mode, Series, SeriesAnswers, Shape, simulation::Simulation};
 
 static LIST: LazyLock<Arc<HeldRound>> = LazyLock::new(|| Arc::new(open_round().0));
@@ -32,9 +36,13 @@ pub(super) struct Scenario {
 
 impl Scenario {
     pub(super) fn start() -> Self {
+        Self::serving(&LIST)
+    }
+
+    pub(super) fn serving(list: &Arc<HeldRound>) -> Self {
         let simulation = Simulation::start();
-        let nodes = [(); 3].map(|()| Node::start(&simulation, Arc::clone(&LIST)));
-        Self { simulation, nodes, shape: Shape::from_wire(&LIST.shape).expect("a description") }
+        let nodes = [(); 3].map(|()| Node::start(&simulation, Arc::clone(list)));
+        Self { simulation, nodes, shape: Shape::from_wire(&list.shape).expect("a description") }
     }
 
     pub(super) fn client(&self, endpoints: Endpoints) -> ClientBuilder {
@@ -63,11 +71,13 @@ impl Scenario {
         reader
     }
 
-    /// The calls since this was last asked, in the order of their arrival, each with its node.
-    fn take_calls(&self) -> Vec<(Instant, String)> {
+    /// The calls since this was last asked, in the order of their arrival, each with its node before its name.
+    pub(super) fn take_calls(&self) -> Vec<Call> {
         let mut calls = Vec::new();
-        for (name, node) in ('a'..).zip(&self.nodes) {
-            calls.extend(node.take_calls().into_iter().map(|(time, call)| (time, format!("{name} {call}"))));
+        for (letter, node) in ('a'..).zip(&self.nodes) {
+            calls.extend(
+                node.take_calls().into_iter().map(|call| Call { name: format!("{letter} {}", call.name), ..call }),
+            );
         }
         calls.sort();
         calls
@@ -75,7 +85,7 @@ impl Scenario {
 
     /// How many of the calls since the last count or trace were of this method, at each node.
     pub(super) fn count(&self, method: &str) -> [usize; 3] {
-        self.nodes.each_ref().map(|node| node.take_calls().iter().filter(|(_, call)| call.starts_with(method)).count())
+        self.nodes.each_ref().map(|node| node.take_calls().iter().filter(|call| call.name.starts_with(method)).count())
     }
 
     /// The calls that arrive during some work, and its end, each with its time in milliseconds.
@@ -83,7 +93,8 @@ impl Scenario {
         let begun = Instant::now();
         self.take_calls();
         work.await;
-        let events = self.take_calls().into_iter().chain([(Instant::now(), "done".to_owned())]);
+        let calls = self.take_calls().into_iter().map(|call| (call.arrival, call.name));
+        let events = calls.chain([(Instant::now(), "done".to_owned())]);
         events.map(|(time, event)| format!("{} {event}", (time - begun).as_millis())).collect::<Vec<_>>().join(", ")
     }
 
@@ -93,7 +104,7 @@ impl Scenario {
         let begun = Instant::now();
         self.take_calls();
         work.await;
-        let mut calls: Vec<_> = self.take_calls().into_iter().map(|(_, call)| call[2..].to_owned()).collect();
+        let mut calls: Vec<_> = self.take_calls().into_iter().map(|call| call.name[2..].to_owned()).collect();
         calls.sort();
         let counts: Vec<_> = calls.chunk_by(PartialEq::eq).map(|same| format!("{} {}", same.len(), same[0])).collect();
         format!("{} in {:.0} s", counts.join(", "), begun.elapsed().as_secs_f64())

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail, ensure};
+use futures::future::try_join_all;
 use silhouette_harness::{cluster::Cluster, waiting::eventually};
 use silhouette_proto::AHEAD_OF_LEADER;
 
@@ -68,16 +69,17 @@ impl States {
     }
 
     async fn compare(&mut self, cluster: &Cluster) -> Result<Comparison> {
-        let mut running = Vec::new();
-        for (index, node) in cluster.nodes().iter().enumerate().filter(|(_, node)| node.is_up()) {
-            running.push(index);
-            let (applied, digest) = node.wire()?.state_digest(&self.comparison_key).await?;
+        let running: Vec<_> = (0..cluster.nodes().len()).filter(|index| cluster.node(*index).is_up()).collect();
+        // All are asked at once, since the digest of a large state takes longer than the leader waits between two ticks.
+        let ask = async |index: &usize| cluster.node(*index).wire()?.state_digest(&self.comparison_key).await;
+        let answers = try_join_all(running.iter().map(ask)).await?;
+        for (&index, (applied, digest)) in running.iter().zip(answers) {
             let seen = self.seen.entry(applied).or_insert_with(|| Sample { digest: digest.clone(), nodes: Vec::new() });
             if seen.digest != digest {
                 let others: Vec<_> = seen.nodes.iter().map(|&other| cluster.node(other).name()).collect();
                 return Ok(Comparison::Different(format!(
                     "at index {applied} the state of {} differs from that of {}",
-                    node.name(),
+                    cluster.node(index).name(),
                     others.join(" and ")
                 )));
             }

@@ -35,7 +35,7 @@ const POD_BYTES: u64 = 2 << 30;
 /// What the manual promises for such a pod.
 const MIN_ENDED_ROUNDS: u64 = 500_000;
 const MAX_PEAK_BYTES: u64 = 350 << 20;
-/// With fewer ended rounds, the database's cache would hide their memory.
+/// With fewer ended rounds, the node's other memory would hide theirs.
 const MEASURABLE_ROUNDS: u64 = 200_000;
 
 const CAPACITY_PAGE: &str = include_str!("../../../docs/operating/capacity.md");
@@ -87,7 +87,7 @@ async fn ended_rounds_stay_within_a_default_pod_while_members_restart() -> Resul
     let (kept, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
     let limit = cluster.node(0).metric("silhouette_rounds_retired_limit").await? as u64;
     ensure!((MIN_ENDED_ROUNDS..2 * MIN_ENDED_ROUNDS).contains(&limit), "a default pod admits {limit} ended rounds");
-    let when_empty = bytes_after_restart(&mut cluster).await?;
+    let when_empty = memory_after_restart(&mut cluster).await?;
 
     let (client, load, until) = (cluster.client()?, Load::default(), Instant::now() + DURATION);
     let callers = try_join_all((0..AT_ONCE).map(|_| load.run(&client, until)));
@@ -95,14 +95,15 @@ async fn ended_rounds_stay_within_a_default_pod_while_members_restart() -> Resul
 
     States::new([1; 32]).are_equal(&cluster).await?;
     check_answers(&client, kept, &pairs, Mode::Pir).await?;
-    let at_rest = bytes_after_restart(&mut cluster).await?;
+    let at_rest = memory_after_restart(&mut cluster).await?;
     let ended = ended_rounds(&cluster).await?;
     ensure!(ended >= MEASURABLE_ROUNDS, "only {ended} rounds have ended within the last {DAY:?}");
-    let (measured, stated) = (at_rest.saturating_sub(when_empty) / ended, stated_bytes_per_round()?);
+    let (measured, stated) =
+        (at_rest.outside_cache.saturating_sub(when_empty.outside_cache) / ended, stated_bytes_per_round()?);
     println!(
         "at rest: {} MiB without rounds, {} MiB with {ended}: {measured} bytes each",
-        when_empty >> 20,
-        at_rest >> 20
+        when_empty.resident >> 20,
+        at_rest.resident >> 20
     );
     ensure!((stated / 2..=stated).contains(&measured), "the manual says {stated} bytes, but they take {measured}");
     cluster.passed();
@@ -159,15 +160,24 @@ async fn ended_rounds(cluster: &Cluster) -> Result<u64> {
     Ok(cluster.node(cluster.leader().await?).metric("silhouette_rounds_retired").await? as u64)
 }
 
+/// A node's memory, in bytes.
+struct Memory {
+    resident: u64,
+    /// Without the database's cache, whose limit does not depend on the rounds.
+    outside_cache: u64,
+}
+
 /// The memory of a node that has just started. Without a restart, it would include the database's write buffers.
-async fn bytes_after_restart(cluster: &mut Cluster) -> Result<u64> {
+async fn memory_after_restart(cluster: &mut Cluster) -> Result<Memory> {
     let index = cluster.follower().await?;
     cluster.node_mut(index).stop().await?;
     cluster.node_mut(index).start().await?;
     cluster.settled().await?;
     // The allocator returns freed memory within a second.
     tokio::time::sleep(Duration::from_secs(3)).await;
-    Ok(cluster.node(index).memory()?.resident)
+    let resident = cluster.node(index).memory()?.resident;
+    let cache = cluster.node(index).metric(r#"silhouette_rocksdb_block_cache_bytes{column_family="rounds"}"#).await?;
+    Ok(Memory { resident, outside_cache: resident.saturating_sub(cache as u64) })
 }
 
 fn stated_bytes_per_round() -> Result<u64> {

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, ReadHalf, WriteHalf, duplex, split},
     sync::{mpsc, watch},
+    task::JoinError,
     time::{Instant, sleep, sleep_until},
 };
 
@@ -42,6 +43,7 @@ struct State {
     /// The servers behind each address. The first gets the next connection.
     routes: HashMap<String, VecDeque<Host>>,
     connections: u64,
+    computes_in_place: bool,
     uplink: Line,
     downlink: Line,
 }
@@ -130,6 +132,11 @@ impl Simulation {
         self.0.lock().downlink.time_per_byte = time / bytes as u32;
     }
 
+    /// Keeps the clients' computations on this thread. Otherwise a race between threads orders the events of one instant.
+    pub(crate) fn compute_in_place(&self) {
+        self.0.lock().computes_in_place = true;
+    }
+
     /// How many connections clients have opened.
     pub(crate) fn connections(&self) -> u64 {
         self.0.lock().connections
@@ -181,6 +188,14 @@ impl Simulation {
         // An error only means that the other end has closed the connection.
         join(send, deliver).await.1.ok();
     }
+}
+
+/// Takes the place of tokio's function, for [`Simulation::compute_in_place`].
+pub(crate) async fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, JoinError> {
+    let is_in_place = CURRENT.with_borrow(|simulation| simulation.0.lock().computes_in_place);
+    if is_in_place { Ok(work()) } else { tokio::task::spawn_blocking(work).await }
 }
 
 /// Takes the place of the dialer that opens TCP connections.

@@ -7,10 +7,14 @@ use bytes::Bytes;
 use silhouette_lookup::{Assembly, Description, Inconsistency};
 use silhouette_pir::Decryptor;
 use silhouette_proto::v1::{DownloadEncodingRequest, DownloadEncodingResponse, GetHintResponse};
-use tokio::{task::spawn_blocking, time::timeout};
+#[cfg(not(test))]
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 use tonic::{Response, Status, Streaming};
 
 use super::{Shape, download::Download, shape::inconsistent};
+#[cfg(test)]
+use crate::simulation::spawn_blocking;
 use crate::{
     Agreement, Error,
     network::{Address, Call, Connection, Failure, Network, RetryingCall, Route, retrieval},

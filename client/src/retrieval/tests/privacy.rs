@@ -85,6 +85,7 @@ struct Experiment {
 impl Experiment {
     fn start(list: &Arc<HeldRound>, endpoints: Endpoints, mode: Mode) -> Self {
         let scenario = Scenario::serving(list);
+        scenario.simulation.compute_in_place();
         let reader = series(scenario.client(endpoints), mode).verified_by([SIGNING_KEY.public_key()]).expect("one key");
         Self { scenario, reader, begun: Instant::now(), seen: Vec::new() }
     }

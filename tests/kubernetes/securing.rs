@@ -217,7 +217,7 @@ spec:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: certificates}
-rules: [{apiGroups: [cert-manager.io], resources: [certificates], verbs: [get, create, patch]}]
+rules: [{apiGroups: [cert-manager.io], resources: [certificates], verbs: [get, create, patch, delete]}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -25,17 +25,19 @@ const FRAME_HEADER_BYTES: usize = 5;
 enum Key {
     Listed,
     Unlisted,
-    Invalid,
+    NotHexadecimal,
+    TooShort,
 }
 
 impl Key {
-    const ALL: [Self; 3] = [Self::Listed, Self::Unlisted, Self::Invalid];
+    const ALL: [Self; 4] = [Self::Listed, Self::Unlisted, Self::NotHexadecimal, Self::TooShort];
 
     fn text(self) -> String {
         match self {
             Self::Listed => hash(0),
             Self::Unlisted => hash(ENTRIES),
-            Self::Invalid => "correct horse battery staple".to_owned(),
+            Self::NotHexadecimal => "correct horse battery staple".to_owned(),
+            Self::TooShort => "123456".to_owned(),
         }
     }
 }
@@ -92,7 +94,7 @@ async fn each_key_gets_its_own_verdict_from_the_same_requests() -> Result<()> {
             match (key, &series.check([key.text()]).await?.verdicts[0]) {
                 (Key::Listed, Verdict::Listed(_))
                 | (Key::Unlisted, Verdict::Unlisted)
-                | (Key::Invalid, Verdict::Invalid(_)) => {}
+                | (Key::NotHexadecimal | Key::TooShort, Verdict::Invalid(_)) => {}
                 (_, verdict) => bail!("{key:?} got {verdict:?}"),
             }
         }
@@ -129,7 +131,7 @@ async fn at_a_url_an_overdue_query_is_repeated_with_the_same_bytes() -> Result<(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_agent_hides_the_number_of_keys_with_exactly() -> Result<()> {
-    const EXACTLY: usize = 2;
+    const EXACTLY: usize = 3;
     let provider = Provider::start().await?;
     let flags = [SERIES, "--public-key", &provider.key.public_key().to_string(), "--refresh=1h", "--deadline=20s"];
     let seen = is_same_for_all_keys(async |key| {
@@ -167,7 +169,7 @@ async fn an_agent_sends_the_same_requests_for_all_keys_and_none_for_a_copy() -> 
                 match (key, &agent.check(SERIES, &[key.text()]).await??.verdicts[0]) {
                     (Key::Listed, agent::Verdict::Listed { .. })
                     | (Key::Unlisted, agent::Verdict::Unlisted)
-                    | (Key::Invalid, agent::Verdict::Invalid) => {}
+                    | (Key::NotHexadecimal | Key::TooShort, agent::Verdict::Invalid) => {}
                     (_, verdict) => bail!("{key:?} got {verdict:?}"),
                 }
             }

@@ -39,15 +39,20 @@ fn cluster_id() -> ClusterId {
     "test".parse().unwrap()
 }
 
-/// Short ticks, with an election timeout of a second, so that a busy machine does not depose a test's leader.
+/// Short ticks, with an election timeout that outlasts any test, so that a stalled machine does not depose its leader.
 pub(crate) fn settings() -> RaftSettings {
     RaftSettings {
         tick: Duration::from_millis(20),
-        election_ticks: 50,
+        election_ticks: 5_000,
         snapshot_idle: Duration::from_secs(1),
         snapshot_patience: Duration::from_secs(1),
         ..RaftSettings::default()
     }
+}
+
+/// An election timeout of one second, for tests that wait until it has passed.
+fn quick_elections() -> RaftSettings {
+    RaftSettings { election_ticks: 50, ..settings() }
 }
 
 /// See [`Node::hold_state`].

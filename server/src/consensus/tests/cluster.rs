@@ -12,7 +12,7 @@ use super::{
     Node,
     commands::{append, append_large, commit, record, start, uid},
     network::MemoryNetwork,
-    settings,
+    quick_elections, settings,
 };
 use crate::{
     consensus::{ProposeError, RaftSettings, RaftStatus},
@@ -100,7 +100,7 @@ async fn followers_read_and_do_not_propose() {
 #[tokio::test]
 async fn proposals_that_arrive_during_a_sync_reach_a_follower_in_one_message() {
     const PROPOSALS: usize = 100;
-    let nodes = three(RaftSettings { election_ticks: 500, ..settings() }).await;
+    let nodes = three(settings()).await;
     let (leader, gate, is_syncing) = (nodes[0].consensus(), Arc::new(Mutex::new(())), Arc::new(Notify::new()));
     let (closed, notify) = (Arc::clone(&gate).lock_owned().await, Arc::clone(&is_syncing));
     leader.store().observe_syncs(Arc::new(move |_| {
@@ -149,7 +149,7 @@ async fn a_member_is_replaced_only_after_the_silence_that_the_call_asks_for() {
     assert!(matches!(outcome, Err(ProposeError::MemberActive { member: MemberId(3), .. })), "{outcome:?}");
 
     network.cut_off(MemberId(3));
-    let short = 2 * settings().election_timeout();
+    let short = settings().tick * 100;
     let status = nodes[0].wait("to hear nothing of it", |status| silence(status, 3) >= short).await;
     assert!(silence(&status, 3) < long);
     leader.change_members(nodes[0].change(&replaced), short).await.unwrap();
@@ -176,10 +176,10 @@ async fn a_new_leader_counts_silence_from_zero() {
 #[tokio::test]
 async fn a_learner_forgets_a_silent_leader() {
     let network: Arc<MemoryNetwork> = Arc::default();
-    let founder = Node::bootstrap(&network, 1, settings());
+    let founder = Node::bootstrap(&network, 1, quick_elections());
     founder.wait_to_lead().await;
     add_learner(&founder, 2).await;
-    let learner = Node::join(&network, 2, settings()).await;
+    let learner = Node::join(&network, 2, quick_elections()).await;
     learner.wait("to hear its leader", |status| status.leader == Some(MemberId(1))).await;
     network.cut_off(MemberId(1));
     learner.wait("to know no leader", |status| status.leader.is_none()).await;
@@ -212,7 +212,7 @@ const FEW_BYTES: usize = 256 << 10;
 
 #[tokio::test]
 async fn a_slow_member_buffers_few_bytes_and_causes_no_election() {
-    // Long enough that a busy machine does not cause elections.
+    // An election is possible within the test, but a busy machine does not cause one.
     let settings =
         RaftSettings { unapplied_bytes: FEW_BYTES, append_bytes: 64 << 10, election_ticks: 500, ..settings() };
     let nodes = three(settings).await;
@@ -268,8 +268,7 @@ async fn rounds_and_pairs_are_refused_while_most_disks_are_nearly_full_and_delet
 
 #[tokio::test]
 async fn a_member_that_has_lost_confirmed_entries_says_so_and_does_not_start_again() {
-    // Long enough that a busy machine causes no election: only this leader knows what the member has confirmed.
-    let mut nodes = three(RaftSettings { election_ticks: 500, ..settings() }).await;
+    let mut nodes = three(settings()).await;
     let (data, earlier) = (nodes[2].path(), nodes[2].path().with_extension("earlier"));
     nodes[2].stop().await;
     assert!(process::Command::new("cp").arg("-R").arg(&data).arg(&earlier).status().unwrap().success());

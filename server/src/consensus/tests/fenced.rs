@@ -4,8 +4,8 @@ use super::{
     Node,
     cluster::{stop, three},
     commands::{start, uid},
-    settings,
-    snapshots::three_with_one_behind,
+    quick_elections, settings,
+    snapshots::{fall_behind, three_with_one_behind},
 };
 use crate::{
     consensus::{ProposeError, Role},
@@ -19,7 +19,7 @@ fn fence() -> Fence {
 
 #[tokio::test]
 async fn a_fenced_leader_hands_over_and_does_not_take_over_again() {
-    let nodes = three(settings()).await;
+    let nodes = three(quick_elections()).await;
     nodes[0].consensus().raise_fence(fence());
     let status = nodes[0].wait("to follow another", |status| status.leader.is_some_and(|id| id != MemberId(1))).await;
     let leader = nodes.iter().find(|node| Some(node.id) == status.leader).unwrap();
@@ -35,7 +35,7 @@ async fn a_fenced_leader_hands_over_and_does_not_take_over_again() {
 
 #[tokio::test]
 async fn a_fenced_member_votes_for_others_and_leaves_them_time_to_campaign() {
-    let mut nodes = three(settings()).await;
+    let mut nodes = three(quick_elections()).await;
     nodes[1].consensus().raise_fence(fence());
     // Only member 3 can be elected, and only by the vote of the fenced one.
     nodes[0].stop().await;
@@ -53,7 +53,7 @@ async fn a_fenced_member_votes_for_others_and_leaves_them_time_to_campaign() {
 
 #[tokio::test]
 async fn a_fenced_member_with_the_longest_log_passes_it_on_and_hands_over() {
-    let mut nodes = three(settings()).await;
+    let mut nodes = three(quick_elections()).await;
     nodes[2].wait_applied(nodes[0].consensus().applied_index()).await;
     nodes[1].consensus().raise_fence(fence());
     nodes[2].stop().await;
@@ -78,7 +78,7 @@ async fn expect_snapshot_from_second_member(nodes: &[Node]) {
 
 #[tokio::test]
 async fn a_fenced_leader_announces_no_snapshot_while_it_hands_over() {
-    let nodes = three_with_one_behind().await;
+    let nodes = fall_behind(quick_elections()).await;
     let network = &nodes[0].network;
     let before = nodes[0].consensus().status().borrow().counters.snapshots_sent;
     // The only possible successor is cut off, so raft keeps leading member 3 for two election timeouts.

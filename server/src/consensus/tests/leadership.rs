@@ -11,7 +11,7 @@ use super::{
     Node,
     cluster::{add_learner, stop, three},
     commands::{append, commit, start, uid},
-    settings,
+    quick_elections, settings,
 };
 use crate::{
     consensus::{ProposeError, RaftStatus, messages::Input},
@@ -44,7 +44,7 @@ async fn a_successor_that_missed_the_request_to_campaign_is_asked_again() {
 
 #[tokio::test]
 async fn a_call_to_an_isolated_leader_has_an_unknown_outcome_and_the_others_continue() {
-    let mut nodes = three(settings()).await;
+    let mut nodes = three(quick_elections()).await;
     let network = Arc::clone(&nodes[0].network);
     network.cut_off(MemberId(1));
     let outcome = nodes[0].consensus().propose(start(1)).await;
@@ -106,10 +106,10 @@ fn has_all(status: &RaftStatus, learner: u64) -> bool {
 
 #[tokio::test]
 async fn a_leader_removed_by_its_predecessors_change_steps_down_without_a_fault() {
-    let mut nodes = three(settings()).await;
+    let mut nodes = three(quick_elections()).await;
     let network = Arc::clone(&nodes[0].network);
     add_learner(&nodes[0], 4).await;
-    nodes.push(Node::join(&network, 4, settings()).await);
+    nodes.push(Node::join(&network, 4, quick_elections()).await);
     nodes[0].wait("for the learner", |status| has_all(status, 4)).await;
     // The leader applies nothing, and so does not end the joint configuration that it begins.
     let change = nodes[0].change(&[(4, MemberAction::Promote), (2, MemberAction::Remove)]);
@@ -149,8 +149,8 @@ async fn a_leader_removed_by_its_predecessors_change_steps_down_without_a_fault(
 #[tokio::test]
 async fn a_leader_that_regains_leadership_keeps_the_calls_of_its_new_term() {
     // Longer than it takes to hand leadership to and fro.
-    let timeout = settings().election_timeout();
-    let nodes = three(settings()).await;
+    let timeout = quick_elections().election_timeout();
+    let nodes = three(quick_elections()).await;
     nodes[0].consensus().transfer_leadership(Some(MemberId(2))).await.unwrap();
     nodes[1].wait_to_lead().await;
     nodes[1].consensus().transfer_leadership(Some(MemberId(1))).await.unwrap();
@@ -167,20 +167,20 @@ async fn a_leader_that_regains_leadership_keeps_the_calls_of_its_new_term() {
 
 #[tokio::test]
 async fn a_follower_that_cannot_reach_a_living_leader_campaigns_only_for_a_while() {
-    let nodes = three(settings()).await;
+    let nodes = three(quick_elections()).await;
     let follower = nodes[1].consensus();
     let refused = || follower.inner.inputs.send(Input::Gone(MemberId(1))).unwrap();
     refused();
     // Once this is done, the raft thread has handled all earlier inputs.
     follower.compact_log().await;
-    let end = Instant::now() + settings().election_timeout();
+    let end = Instant::now() + quick_elections().election_timeout();
     nodes[1].wait("to follow again", |status| status.ticked > end && status.leader == Some(MemberId(1))).await;
     // No heartbeat may hide what the follower does.
     nodes[0].network.cut_off(MemberId(2));
     let asked = Instant::now();
     refused();
     follower.compact_log().await;
-    let status = nodes[1].wait("for its status", |status| status.ticked > asked + settings().tick).await;
+    let status = nodes[1].wait("for its status", |status| status.ticked > asked + quick_elections().tick).await;
     assert_eq!(status.leader, Some(MemberId(1)));
     stop(nodes).await;
 }

@@ -9,15 +9,14 @@ use super::{
     settings,
 };
 use crate::{
-    consensus::{ProposeError, RaftSettings, RaftStatus},
+    consensus::{ProposeError, RaftStatus},
     ids::{LogIndex, MemberId},
     storage::StorageError,
 };
 
-/// Three voters that have committed a few entries. The third is cut off, so it gets only the messages of the test. No
-/// election happens however busy the machine is.
+/// Three voters that have committed a few entries. The third is cut off, so it gets only the messages of the test.
 async fn with_third_cut_off() -> (Vec<Node>, RaftStatus) {
-    let nodes = three(RaftSettings { election_ticks: 5000, ..settings() }).await;
+    let nodes = three(settings()).await;
     for round in 1..=3 {
         nodes[0].consensus().propose(start(round)).await.unwrap();
     }

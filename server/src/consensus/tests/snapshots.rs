@@ -21,7 +21,7 @@ pub(super) async fn three_with_one_behind() -> Vec<Node> {
     fall_behind(settings()).await
 }
 
-async fn fall_behind(settings: RaftSettings) -> Vec<Node> {
+pub(super) async fn fall_behind(settings: RaftSettings) -> Vec<Node> {
     let nodes = with_short_logs(settings).await;
     miss(&nodes, [start(1), append(1, "ann", 60)]).await;
     nodes
@@ -199,6 +199,6 @@ async fn a_snapshot_is_kept_for_a_learner_that_needs_it_just_as_another_has_fini
     // Frequent ticks often fall between the choice of a snapshot and its announcement, which is never repeated here.
     let (tick, snapshot_idle) = (Duration::from_millis(2), Duration::from_hours(1));
     for _ in 0..10 {
-        stop(three(RaftSettings { tick, election_ticks: 5_000, snapshot_idle, ..settings() }).await).await;
+        stop(three(RaftSettings { tick, snapshot_idle, ..settings() }).await).await;
     }
 }

@@ -3,8 +3,6 @@
 
 mod parts;
 
-use std::time::Duration;
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use silhouette_harness::{
@@ -21,6 +19,8 @@ use silhouette_proto::{
 use silhouette_tests::system::states::States;
 use silhouette_tls::ClientFiles;
 use tonic::{Request, Status};
+
+use crate::mirrors_serve_what_the_cluster_confirms::PATIENT_INTERVAL;
 
 fn hashed() -> v1::RoundSpec {
     v1::RoundSpec { hashed: true, small_hint: true, max_pairs: Some(1_024), ..wire::spec(1) }
@@ -86,7 +86,7 @@ async fn serves(wire: &Wire, id: &str, manifest: &[u8]) -> Result<v1::GetShapeRe
 async fn nodes_and_mirrors_skip_a_round_until_it_has_its_manifest() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let chosen = Configuration::short_times().set("mirror.series", json!(["daily"]));
-    let mut mirror = cluster.mirror("mirror", chosen.time("mirror.interval", Duration::from_millis(200)))?;
+    let mut mirror = cluster.mirror("mirror", chosen.time("mirror.interval", PATIENT_INTERVAL))?;
     mirror.start().await?;
     mirror.ready().await?;
     let (node, copy) = (cluster.node(0).wire()?, mirror.wire()?);

@@ -33,6 +33,10 @@ use silhouette_tls::ClientFiles;
 
 use crate::a_series_is_replaced_whole::{list, read};
 
+/// A mirror says that a round does not exist only if a node confirms that within three intervals. With this interval, a stalled
+/// disk does not turn that answer into "out of contact".
+pub(crate) const PATIENT_INTERVAL: Duration = Duration::from_secs(2);
+
 /// A mirror of the series `daily` and the rounds `levels-*`.
 fn configuration() -> Configuration {
     let chosen = Configuration::short_times().set("mirror.series", json!(["daily"]));
@@ -79,7 +83,7 @@ async fn a_mirror_serves_the_chosen_rounds_without_the_nodes_and_nothing_else() 
     let (other, other_pairs) = published(&cluster, "payroll", &spec_of_one, 2).await?;
     let (plain, _) = published(&cluster, "levels-plain", &spec_of_one.clone().plain(), 3).await?;
     let (closed, _) = published(&cluster, "levels-closed", &spec_of_one.clone().forbid_downloads(), 4).await?;
-    let mirror = ready_mirror(&cluster, "mirror", configuration()).await?;
+    let mirror = ready_mirror(&cluster, "mirror", configuration().time("mirror.interval", PATIENT_INTERVAL)).await?;
     let client = client_of(&mirror)?;
 
     let queries = async |node: &Node| node.metric_with("grpc_server_handled_total", &["grpc_method=\"Query\""]).await;

@@ -22,6 +22,7 @@ mod json;
 mod key;
 mod key_column;
 mod line;
+mod log_row;
 mod range_columns;
 mod reading;
 mod row;

@@ -108,6 +108,38 @@ async fn logs_and_tables_give_their_recorded_answers() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn logs_whose_urls_are_spread_over_columns_give_their_recorded_answers() -> Result<()> {
+    let (cluster, folder) = (Cluster::of(1, Configuration::short_times()).await?, tempfile::tempdir()?);
+    let (control, key_file) = (cluster.control(), folder.path().join("list.key").display().to_string());
+    let key = control.run(&["series", "keygen", &key_file]).await?.stdout;
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../lists/tests/samples-5");
+    let from = |name: &str| format!("--from={}", samples.join(name).display());
+    let publish = ["series", "publish", "pages", "--keys=url", &from("pages.txt"), "--sign-with", &key_file];
+    control.run(&publish).await?.succeeded()?;
+
+    let answers: Value = serde_json::from_slice(&fs::read(samples.join("ANSWERS.json"))?)?;
+    for answer in answers["files"].as_array().context("there are no samples")? {
+        let file = from(answer["file"].as_str().unwrap_or_default());
+        let check = ["series", "check", "pages", "--public-key", key.trim_end(), &file, "-o", "json"];
+        let advice = control.run(&check).await?.stderr;
+        let (_, column) = advice.trim_end().rsplit_once("--column ").context(advice.clone())?;
+        let outcome = control.run(&[&check[..], &["--column", column]].concat()).await?;
+        let printed: Value = serde_json::from_str(&outcome.stdout).context(outcome.stderr)?;
+        let results = printed["results"].as_array().context("there are no results")?;
+        let notable = results.iter().filter(|row| row["verdict"] != "unlisted");
+        let notable: Vec<_> = notable.map(|row| json!([row["line"], row["verdict"]])).collect();
+        let expected = match answer["expect"].as_str() {
+            Some("listed") => vec![json!([answer["line"], "listed"])],
+            Some("not unlisted") => vec![json!([answer["line"], "invalid"])],
+            _ => Vec::new(),
+        };
+        assert_eq!((results.len(), notable), (10, expected), "{file}");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_web_address_without_origins_serves_lookups_of_programs_and_nothing_else() -> Result<()> {
     let address = free_port(own_host())?;
     let configuration = Configuration::short_times().set("web.addr", json!(address));

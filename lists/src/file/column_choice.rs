@@ -7,6 +7,7 @@ use std::{cmp::Reverse, net::IpAddr};
 
 use super::{
     line,
+    log_row::{PLACEHOLDERS, has_other_path},
     row::{BLANKS, Row},
     table::{Table, is_sink},
 };
@@ -16,8 +17,6 @@ use crate::KeyKind;
 const MIN_LOG_COLUMNS: usize = 6;
 /// A log has many rows for failed requests, so one key in this many rows is enough there.
 const LOG_ROWS_PER_KEY: usize = 5;
-/// What logs write for a missing field.
-const PLACEHOLDERS: [&str; 2] = ["-", "\"-\""];
 /// Top-level domains that are in use, although no registry has them.
 const UNREGISTERED_DOMAINS: [&str; 8] = ["corp", "example", "home", "internal", "invalid", "lan", "local", "test"];
 /// Parts of the titles that columns of keys have.
@@ -116,7 +115,10 @@ impl Table<'_> {
         let titles =
             [self.first_row().filter(|first| !first.fields.iter().any(|it| self.is_typical(it))), commented_titles];
         let title = titles.into_iter().flatten().find_map(|titles| titles.fields.get(index));
-        let title = title.map_or(TitleClass::Other, |title| TitleClass::of(&title.to_lowercase()));
+        let mut title = title.map_or(TitleClass::Other, |title| TitleClass::of(&title.to_lowercase()));
+        if title == TitleClass::Other && self.has_referrers(index) {
+            title = TitleClass::Detail;
+        }
         // A proxy logs a tunnel as `name:443`.
         let urls = keys.iter().filter(|(key, _)| key.contains([':', '/'])).count();
         let has_urls = usual_host == HostClass::NameOrUrl && urls * 2 > keys.len() && title != TitleClass::Detail;
@@ -128,6 +130,12 @@ impl Table<'_> {
             has_several_hosts: keys.iter().any(|(_, host)| *host != keys[0].1),
             position: Reverse(index),
         })
+    }
+
+    /// Whether most keys of a column are URLs that lack the path in their row.
+    fn has_referrers(&self, index: usize) -> bool {
+        let is_referrer = |row: &&Row| row.fields.get(index).is_some_and(|url| has_other_path(row, url));
+        self.sample.iter().filter(is_referrer).count() * 2 > self.keys_in(index).count()
     }
 
     /// A hash or a range of addresses stands for itself.

@@ -100,6 +100,24 @@ pub enum FileError {
         /// The line in which the row begins, from 1.
         line: usize,
     },
+    /// The fields of a row of keys to look up are not in their usual columns.
+    #[error(
+        "line {line}: the key is not in the selected column, probably because an earlier field contains a space or a separator; \
+         write the keys to a file of their own first"
+    )]
+    ShiftedRow {
+        /// The line in which the row begins, from 1.
+        line: usize,
+    },
+    /// A row has a host to look up in a list of URLs, and more than one field that could be its path.
+    #[error(
+        "line {line}: it is unclear which field is the path of the URL; write whole URLs to a file first, for example with \
+         awk '{{print $5 $8}}' if the hosts are in column 5 and the paths in column 8"
+    )]
+    SeveralPaths {
+        /// The line in which the row begins, from 1.
+        line: usize,
+    },
     /// A value is not of the declared type.
     #[error("line {line}: {problem}")]
     Value {

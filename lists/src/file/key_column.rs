@@ -15,6 +15,7 @@ use super::{
     json,
     key::is_key,
     line,
+    log_row::LogLayout,
     row::Row,
     selection::{RowKind, Selection},
     table::{ONE_COLUMN, Table, is_title},
@@ -66,8 +67,8 @@ pub struct KeyFile {
     pub wrong_column: Option<String>,
 }
 
-/// Reads the keys to look up in a list of this kind. A column of values is ignored. For a list of URLs, a column of hosts is
-/// joined with the next one if that has paths.
+/// Reads the keys to look up in a list of this kind. A column of values is ignored. For a list of URLs, a host is joined
+/// with the path and the query in its row.
 ///
 /// ```
 /// use silhouette_lists::{KeyKind, read_key_column};
@@ -112,11 +113,15 @@ pub fn read_keys(content: &[u8], kind: KeyKind, layout: KeyLayout<'_>) -> Result
         KeyLayout::Lines { has_titles: true } if first.contains([',', ';', '\t']) => {
             keys.read_csv(&table, &beginning, true, &mut text)?;
         }
-        KeyLayout::Lines { has_titles } => keys.read_lines(kind, has_titles, &mut text)?,
+        KeyLayout::Lines { has_titles } => keys.read_lines(&table, has_titles, &mut text)?,
     }
-    let Keys { mut file, findings, .. } = keys;
+    let Keys { mut file, findings, rests_of_urls, .. } = keys;
     if !is_column {
         file.wrong_column = table.overlooked_column(file.column.keys.iter().map(|(_, key)| key.as_bytes()));
+    }
+    for (index, rest) in rests_of_urls {
+        let (_, key) = &mut file.column.keys[index];
+        *key = format!("{}{rest}", key.trim());
     }
     file.column.warnings.extend(findings.warnings(kind));
     Ok(file)
@@ -137,6 +142,9 @@ struct Keys {
     file: KeyFile,
     findings: Findings,
     has_empty_columns: bool,
+    /// The paths and queries from other columns, each with the position of its key. The advice on columns needs the keys
+    /// without them.
+    rests_of_urls: Vec<(usize, String)>,
 }
 
 impl Keys {
@@ -152,18 +160,16 @@ impl Keys {
             self.file.column.warnings.extend(warning);
             return Ok(());
         };
-        // Zeek and others log the host and the path of a request separately. The host alone would miss every listed page.
-        let paths = || table.fields_in(selection.key + 1);
-        let has_paths =
-            table.kind == KeyKind::Url && paths().filter(|path| path.starts_with('/')).count() * 2 > paths().count();
+        let log = LogLayout::of(table, selection.key);
         let mut row = Row::default();
         while let Some(kind) = self.next_row(&selection, text, &mut row)? {
             let (line, key) = (row.line, row.fields.get(selection.key).map_or("", String::as_str));
             match kind {
+                RowKind::Entry if log.is_shifted(&row) => {
+                    self.file.bad_rows.push((line, FileError::ShiftedRow { line }))
+                }
                 RowKind::Entry => {
-                    let is_path = |path: &&str| has_paths && path.starts_with('/') && !key.contains('/');
-                    let path = row.fields.get(selection.key + 1).map(|path| path.trim()).filter(is_path);
-                    self.add(line, &path.map_or_else(|| key.to_owned(), |path| format!("{}{path}", key.trim())), text);
+                    self.add_from_row(key, &row, &log, text);
                     selection.doubts(&row).for_each(|finding| self.note(finding, line));
                 }
                 RowKind::BlankOrComment if row.fields.len() == table.width && table.is_typical(key) => {
@@ -216,6 +222,7 @@ impl Keys {
             self.note(Finding::Unquoted, index + 1);
         }
         let selection = Selection::at(&table, key, titles.as_ref().map_or(0, |titles| titles.line));
+        let log = LogLayout::of(&table, key);
         let mut row = Row::default();
         while let Some(kind) = self.next_row(&selection, text, &mut row)? {
             let (line, field) = (row.line, row.fields.get(key).map_or("", String::as_str));
@@ -227,7 +234,9 @@ impl Keys {
                 // Joined tables repeat their titles.
                 Some(titles) if titles.fields == row.fields => {}
                 Some(titles) if line < titles.line => self.note(Finding::AboveTitles, line),
-                Some(titles) if titles.fields[key].starts_with(' ') => self.add(line, field.trim_start(), text),
+                Some(titles) if titles.fields[key].starts_with(' ') => {
+                    self.add_from_row(field.trim_start(), &row, &log, text)
+                }
                 _ if row.fields.len() == 1 => {
                     // A few rows may have a note after their key.
                     let whole = self.key_of_line(table.kind, field);
@@ -235,7 +244,7 @@ impl Keys {
                     self.add(line, first.filter(|_| !is_key(table.kind, whole.trim())).unwrap_or(whole), text);
                 }
                 _ => {
-                    self.add(line, field, text);
+                    self.add_from_row(field, &row, &log, text);
                     let may_cut_url = table.kind == KeyKind::Url && table.separator != b'\t' && field.contains('/');
                     if is_doubtful && may_cut_url && row.filled() > 1 {
                         self.note(Finding::SplitUrl, line);
@@ -252,7 +261,13 @@ impl Keys {
     }
 
     /// Reads a key from each line that is not blank. Comments count as keys, since `//a.example/` is a URL.
-    fn read_lines(&mut self, kind: KeyKind, mut has_titles: bool, text: &mut TextReader<'_>) -> Result<(), FileError> {
+    fn read_lines(
+        &mut self,
+        table: &Table<'_>,
+        mut has_titles: bool,
+        text: &mut TextReader<'_>,
+    ) -> Result<(), FileError> {
+        let (kind, log) = (table.kind, LogLayout::of(table, 0));
         let takes_whole_lines = kind == KeyKind::Text && !has_titles;
         while let (content, length @ 1..) = first_line(text.peek()?) {
             let (content, line) = (content.to_owned(), text.line());
@@ -269,6 +284,9 @@ impl Keys {
             match field.strip_prefix('"').and_then(|field| field.strip_suffix('"')) {
                 _ if takes_whole_lines => self.add(line, &content, text),
                 Some(quoted) => self.add(line, &quoted.replace("\"\"", "\""), text),
+                None if content.contains('\t') => {
+                    self.add_from_row(field, &Row::new(line, content.split('\t')), &log, text);
+                }
                 None => self.add(line, field, text),
             }
         }
@@ -302,6 +320,22 @@ impl Keys {
             self.reject(finding, row.line);
         }
         Ok(kind)
+    }
+
+    fn add_from_row(&mut self, key: &str, row: &Row, log: &LogLayout<'_>, text: &TextReader<'_>) {
+        let index = self.file.column.keys.len();
+        match log.rest_of_url(row) {
+            Ok(rest) if text.has_replaced() && rest.contains(char::REPLACEMENT_CHARACTER) => {
+                self.reject(Finding::NotUtf8, row.line);
+            }
+            Ok(rest) => {
+                self.add(row.line, key, text);
+                if !rest.is_empty() && self.file.column.keys.len() > index {
+                    self.rests_of_urls.push((index, rest));
+                }
+            }
+            Err(error) => self.file.bad_rows.push((row.line, error)),
+        }
     }
 
     fn add(&mut self, line: usize, key: &str, text: &TextReader<'_>) {

@@ -20,6 +20,10 @@ pub(super) struct Row {
 }
 
 impl Row {
+    pub(super) fn new<'f>(line: usize, fields: impl Iterator<Item = &'f str>) -> Self {
+        Self { line, fields: fields.map(str::to_owned).collect(), ..Self::default() }
+    }
+
     /// Like [`Row::read`], but also `None` if a quote is closed only by that of a later row.
     pub(super) fn read_sound(&mut self, text: &str, separator: u8) -> Option<usize> {
         self.read(text, separator).filter(|_| !self.has_stray_quote)

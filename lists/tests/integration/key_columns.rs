@@ -170,6 +170,65 @@ fn publishers_and_readers_are_advised_the_column_that_has_the_keys() {
     }
 }
 
+/// Reads a log as a user would, who follows any advice on `--column`.
+fn read_log(text: &str, layout: KeyLayout<'_>) -> KeyFile {
+    let file = read_keys(text.as_bytes(), KeyKind::Url, layout).expect(text);
+    let Some(advice) = &file.wrong_column else { return file };
+    let column = advised_column(advice).expect(advice).parse().expect(advice);
+    read_keys(text.as_bytes(), KeyKind::Url, KeyLayout::Column(&column)).expect(text)
+}
+
+#[test]
+fn a_url_that_is_spread_over_columns_is_read_whole() {
+    const WHOLE: &str = "s6.example/a?id=7";
+    for (titles, row, layout) in [
+        ("#Fields: time ip method host port path query\n", "10:00 10.0.0.% GET s%.example 443 /a ?id=7", LINES),
+        ("", "10:00 10.0.0.% GET s%.example /a id=7 200", LINES),
+        ("", "10:00 10.0.0.% GET s%.example \"/a\" 200 id=7", LINES),
+        ("", "10:00 10.0.0.% GET https://s%.example/a id=7 200", LINES),
+        ("", "10:00 10.0.0.% GET s%.example /a?id=7 https://s%.example/start \"Mozilla/5.0 (X11)\"", LINES),
+        ("", "10:00 10.0.0.% https://r%.example/ GET s%.example /a?id=7", LINES),
+        ("", "10:00 10.0.0.% GET s%.example /a https://s%.example/a?id=7", LINES),
+        ("", "s%.example\tGET\t/a\tid=7", LINES),
+        ("id,query,path,host\n", "%,id=7,/a,s%.example", CSV),
+        ("id,host,method,path,query\n", "%,s%.example,GET,a,id=7", CSV),
+        ("host,method,path\n", "s%.example,GET,/a?id=7", KeyLayout::Csv { has_titles: true }),
+        ("", "s%.example,GET,/a?id=7", CSV),
+    ] {
+        let KeyFile { column, bad_rows, wrong_column } = read_log(&table(titles, &[row]), layout);
+        let last = column.keys.last().map(|(_, key)| key.trim_start_matches("https://"));
+        assert_eq!((last, bad_rows.len(), wrong_column), (Some(WHOLE), 0, None), "{row}");
+    }
+}
+
+#[test]
+fn a_row_whose_url_is_unclear_is_invalid_and_its_neighbours_are_read() {
+    for (usual, odd, expected) in [
+        (
+            "% \"News\" 200 GET s%.example /a",
+            "% \"Real Estate\" 200 GET secret.example /a",
+            "not in the selected column",
+        ),
+        (
+            "% 200 \"News\" 10.0.0.% s%.example /a",
+            "% 200 \"Real Estate\" 10.0.0.% secret.example /a",
+            "not in the selected",
+        ),
+        (
+            "% \"Real Estate\" 200 s%.example GET /a",
+            "% \"News\" 200 secret.example GET /a",
+            "not in the selected column",
+        ),
+        ("%,News,GET,s%.example,/a", "%,Arts,Crafts,GET,secret.example,/a", "not in the selected column"),
+        ("%,s%.example,GET,/a,-", "%,secret.example,GET,/a,/usr/bin/curl", "write whole URLs to a file"),
+    ] {
+        let KeyFile { column, bad_rows, .. } = read_log(&table("", &[usual, usual, usual, usual, odd]), LINES);
+        assert!(column.keys.len() == 5 && column.keys.iter().all(|(_, key)| key.ends_with(".example/a")), "{odd}");
+        let [(5, error)] = &bad_rows[..] else { panic!("{odd}: {bad_rows:?}") };
+        assert!(error.to_string().contains(expected) && !error.to_string().contains("secret"), "{error}");
+    }
+}
+
 #[test]
 fn a_column_with_only_a_few_keys_is_not_overlooked() {
     let text = table("id,url\n", &["%,about:blank", "%,about:blank", "%,https://s%.example/"]);

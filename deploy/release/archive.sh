@@ -11,7 +11,7 @@ umask 022
 mkdir -p "$folder/bin" "$folder/share/man/man1"
 for program in "${programs[@]}"; do
     [ "$("$compiled/$program" --version)" = "$program $version" ] || fail "$compiled has no $program $version; run make build"
-    install -m 755 "$compiled/$program" "$folder/bin"
+    strip -o "$folder/bin/$program" "$compiled/$program"
 done
 install -m 755 "$checkout/operator/kubectl-silhouette" "$folder/bin"
 install -m 644 "$checkout/LICENSE" "$folder"

@@ -8,8 +8,8 @@ set -euo pipefail
 . "$(dirname "$0")/common.sh"
 dist=$checkout/dist
 # The programs are most of what a machine has to pull before it can start a pod. The image's own size is not bounded, since it
-# depends on the base, and on how the engine counts. With their symbols, which the image leaves out, they take 149 MB.
-max_program_bytes=150000000
+# depends on the base, and on how the engine counts.
+max_program_bytes=90000000
 
 # blocks LANGUAGE PAGE [COUNT]: prints the page's code blocks in that language, or only the first COUNT. It reads the
 # whole page, or a command that pipes it in could fail.

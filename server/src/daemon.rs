@@ -11,6 +11,7 @@ mod web;
 use std::{future::pending, io, net::SocketAddr, sync::Arc, time::Duration};
 
 pub use error::NodeError;
+use futures::future::LocalBoxFuture;
 use health::HealthReports;
 use observe::{observe, observe_mirror};
 use silhouette_proto::v1::Addresses;
@@ -31,7 +32,14 @@ use crate::{
 };
 
 /// Runs a node or a mirror until SIGTERM or SIGINT asks it to shut down. A second signal ends it at once.
-pub async fn run(settings: Settings) -> Result<(), NodeError> {
+///
+/// The future is boxed, since the calling crate would otherwise compile all that it awaits a second time.
+#[inline(never)]
+pub fn run(settings: Settings) -> LocalBoxFuture<'static, Result<(), NodeError>> {
+    Box::pin(run_until_signal(settings))
+}
+
+async fn run_until_signal(settings: Settings) -> Result<(), NodeError> {
     let mut signals = Signals::new()?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), name = settings.name, "starting");
     for (key, origin) in settings.origins.lowered() {

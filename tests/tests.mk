@@ -71,7 +71,7 @@ test-go: programs ## Generate Go stubs from the proto files, and run a Go worker
 	tests/tools/check-go-worker.sh "$(TARGET)/debug"
 
 test-scripts: python-environment ## Test the Makefile, the soak's runner, the verdict of bench-release, and fetching servers (needs Debian or Ubuntu)
-	"$(VENV)"/bin/python -m pytest --timeout 600 -p no:cacheprovider $(PYTHON_TOOLS)
+	PYTHONPATH="$(CURDIR)/tests/tools" "$(VENV)"/bin/python -m pytest --timeout 600 -p no:cacheprovider $(PYTHON_TOOLS)
 	tests/tools/check-fetch-platform.sh
 
 # Only root runs the tests that need `ip`, `mkfs.ext4` and `strace`. Others are not asked to install a program for one test.

@@ -14,7 +14,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 from cluster import ENVIRONMENT, TIME_LIMIT_SECONDS, Cluster, WorkError, find_free_addresses
-from link import Link, open_link
+from relay import Relay, running_relay
 
 SERIES = "hashes"
 BY_GRPC, AT_URL = "by gRPC", "at a URL"
@@ -23,6 +23,9 @@ PART_BYTES = 1400 << 20
 # A large list gets this much more time to be published, about ten times what it needs.
 PUBLISHING_SECONDS_PER_KEY = 2e-5
 POLL_SECONDS = 0.05
+# The link of the distant agents.
+ROUND_TRIP_SECONDS = 0.08
+BITS_PER_SECOND = 10e6
 
 
 def hash_number(number: int) -> str:
@@ -56,7 +59,7 @@ class Service:
     keys: int
     node: Process
     agent: Process
-    distant_agents: dict[str, tuple[Process, Link]]
+    distant_agents: dict[str, tuple[Process, Relay]]
 
     def check(self, agent: HTTPConnection) -> None:
         """Checks a random key, which is listed half of the time, and fails unless the verdict is right."""
@@ -113,8 +116,8 @@ def start_service(programs: Path, hashes: Path, keys: int, *, reads_urls: bool) 
         distant_agents = {}
         routes = {BY_GRPC: ("", client), AT_URL: ("http://", web) if reads_urls else ("", client)}
         for transport, (scheme, server) in routes.items():
-            link = stack.enter_context(open_link(server))
-            distant_agents[transport] = (start_agent(scheme + link.address), link)
+            link = stack.enter_context(running_relay(server, ROUND_TRIP_SECONDS, BITS_PER_SECOND))
+            distant_agents[transport] = (start_agent(scheme + link.endpoint), link)
         service = Service(keys, Process(node.pid, http), start_agent(client), distant_agents)
         cluster.wait_until_idle()
         yield service

@@ -7,7 +7,7 @@ import pytest
 
 from checks import BASELINE, DEFAULT_KEYS, Measure, summarise
 from compare import MAX_RATIO
-from link import Direction
+from relay import Direction
 from report import finish, save
 
 SERVER = Measure("server's processor time per check, 16 callers", "ms", MAX_RATIO)
@@ -34,5 +34,5 @@ def test_a_row_replaces_only_that_of_the_same_list(tmp_path: Path) -> None:
 
 
 def test_bytes_queue_for_the_bandwidth_but_travel_at_the_same_time() -> None:
-    direction = Direction()
+    direction = Direction(delay_seconds=0.04, bits_per_second=10e6)
     assert [direction.schedule(12_500, now) for now in (1, 1, 2)] == pytest.approx([1.05, 1.06, 2.05])

@@ -73,7 +73,7 @@ def test_the_mode_of_a_series_applies_to_every_lookup_also_after_pickling(
         copy = pickle.loads(pickle.dumps(client.series(numbers, mode="download")))
     with copy.client:
         look_up(copy)
-    assert relay.received > LEAST_DOWNLOAD_BYTES
+    assert relay.down.carried_bytes > LEAST_DOWNLOAD_BYTES
 
 
 def test_the_mode_of_a_call_wins(relay: Relay, numbers: str) -> None:
@@ -81,11 +81,11 @@ def test_the_mode_of_a_call_wins(relay: Relay, numbers: str) -> None:
         series = client.series(numbers, mode="download")
         assert series.get_many(["7"], mode="pir").values == [""]
         assert series.check(["7"], mode="auto").results == (Listed("7", ""),)
-    assert relay.received < LEAST_DOWNLOAD_BYTES
+    assert relay.down.carried_bytes < LEAST_DOWNLOAD_BYTES
 
 
 def test_the_deadline_ends_every_lookup_also_after_pickling(relay: Relay, numbers: str) -> None:
-    relay.hold_after(0)
+    relay.down.hold_after(0)
     # Without the deadline, these lookups would outlast the test's time limit.
     with connect(relay.endpoint, discover_members=False, timeout=3600) as client:
         copy = pickle.loads(pickle.dumps(client.series(numbers, deadline=0.05)))
@@ -94,7 +94,7 @@ def test_the_deadline_ends_every_lookup_also_after_pickling(relay: Relay, number
             with pytest.raises(TimedOutError) as raised:
                 look_up(copy)
             assert (raised.value.reason, raised.value.is_retryable) == ("TIMED_OUT", True)
-        relay.release()
+        relay.down.release()
         assert "7" in copy.client.series(numbers)
 
 
@@ -103,7 +103,7 @@ def test_an_awaited_lookup_has_the_deadline_too(relay: Relay, numbers: str) -> N
         async with connect_async(relay.endpoint, discover_members=False, timeout=3600) as client:
             return await client.series(numbers, deadline=0.05).contains("7")
 
-    relay.hold_after(0)
+    relay.down.hold_after(0)
     with pytest.raises(TimedOutError):
         asyncio.run(contains())
 
@@ -116,19 +116,19 @@ def test_a_wrong_option_is_reported_where_it_is_given(client: Client, options: d
 
 def test_cancelling_a_lookup_does_not_restart_its_download(relay: Relay, numbers: str) -> None:
     async def download(is_cancelled: bool) -> int:
-        before = relay.received
+        before = relay.down.carried_bytes
         async with connect_async(relay.endpoint, discover_members=False) as client:
             series = client.series(numbers, mode="download")
             if is_cancelled:
-                relay.hold_after(LEAST_DOWNLOAD_BYTES)
+                relay.down.hold_after(LEAST_DOWNLOAD_BYTES)
                 lookup = asyncio.create_task(series.contains("7"))
-                await asyncio.to_thread(relay.is_holding.wait)
+                await asyncio.to_thread(relay.down.is_holding.wait)
                 lookup.cancel()
                 with pytest.raises(asyncio.CancelledError):
                     await lookup
-                relay.release()
+                relay.down.release()
             assert await series.contains("7")
-        return relay.received - before
+        return relay.down.carried_bytes - before
 
     assert asyncio.run(download(is_cancelled=True)) < 1.1 * asyncio.run(download(is_cancelled=False))
 
@@ -139,9 +139,9 @@ def test_the_cache_keeps_only_what_fits(relay: Relay, client: Client, numbers: s
     def downloads_again(cache_bytes: int) -> bool:
         with connect(relay.endpoint, discover_members=False, cache_bytes=cache_bytes) as reader:
             assert all("7" in reader.series(name, mode="download") for name in (numbers, "back-end-other"))
-            before = relay.received
+            before = relay.down.carried_bytes
             assert "7" in reader.series(numbers, mode="download")
-            return relay.received - before > LEAST_DOWNLOAD_BYTES
+            return relay.down.carried_bytes - before > LEAST_DOWNLOAD_BYTES
 
     assert not downloads_again(100_000_000)
     with pytest.warns(SilhouetteWarning, match="cache_bytes"):
@@ -155,13 +155,13 @@ def test_with_refresh_lookups_send_nothing_also_after_pickling(relay: Relay, num
         copy = pickle.loads(pickle.dumps(client.series(numbers, refresh=3600, deadline=60)))
     with copy.client:
         assert "7" in copy
-        relay.hold_after(0)
-        before = relay.sent
+        relay.down.hold_after(0)
+        before = relay.up.carried_bytes
         for look_up in LOOKUPS * 100:
             look_up(copy)
         assert not copy.check(["7"]).possibly_old
         # Acknowledgements of the download may still be on their way, but 400 calls would take much more.
-        assert relay.sent - before < 2_000
+        assert relay.up.carried_bytes - before < 2_000
 
 
 def test_in_an_outage_a_verified_download_answers_with_the_mark(tmp_path: Path) -> None:

@@ -6,7 +6,7 @@
 import type { Browser, Page } from "playwright-core";
 import { LocalNode } from "../demo/local-node.js";
 import { connectIn, seriesIn, servePackage, startChromium } from "../tests/chromium.js";
-import { DistantLink } from "./link.js";
+import { SlowLink } from "../tests/slow-link.js";
 import { Report } from "./report.js";
 import { compressedPackageBytes } from "./size.js";
 import { visit } from "./visits.js";
@@ -18,6 +18,7 @@ const HOSTING_SERVICES = 1_000;
 const GUARDS = { first: { kilobytes: 75, roundTrips: 2 }, further: { kilobytes: 50, roundTrips: 1 } };
 const LOOPBACK_TARGET_MS = 200;
 const ROUND_TRIP_MS = 80;
+const BITS_PER_SECOND = 10e6;
 /** Round trips are counted on a longer link, where even a slow machine has sent its query before another response arrives. */
 const COUNTING_ROUND_TRIP_MS = 400;
 /** A call that justifies a download. The guard, in MB, is for the fingerprints of the manual's table of sizes. */
@@ -48,7 +49,7 @@ async function checkUrls(report: Report, browser: Browser, origin: string): Prom
     await node.publish("sites", sites, "--keys=domain", "--sign-with=sites.key");
     const settings = { url: `http://${node.webAddress}`, series: "sites", publicKey };
     const visitOverLink = async (roundTripMs: number, visitors: number, furtherChecks: number) => {
-      const link = new DistantLink(roundTripMs);
+      const link = new SlowLink({ roundTripMs, bitsPerSecond: { up: BITS_PER_SECOND, down: BITS_PER_SECOND } });
       const url = await link.to(node.webAddress);
       return visit(browser, origin, { ...settings, url }, { visitors, furtherChecks, link }).finally(() => link.stop());
     };

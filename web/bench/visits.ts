@@ -3,7 +3,7 @@
 import type { Browser } from "playwright-core";
 import type { Settings } from "../demo/demo.js";
 import type { Series } from "../src/index.js";
-import type { DistantLink } from "./link.js";
+import type { SlowLink } from "../tests/slow-link.js";
 
 /** What it takes from a URL to its verified verdict. */
 export interface Check {
@@ -20,7 +20,7 @@ export interface Visits {
   readonly visitors: number;
   readonly furtherChecks: number;
   /** The link that the list's URL leads through. */
-  readonly link?: DistantLink;
+  readonly link?: SlowLink;
 }
 
 /** Runs in a new page, and returns a function that checks a listed URL there. */

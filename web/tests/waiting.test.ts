@@ -12,7 +12,7 @@ import { LocalNode } from "../demo/local-node.js";
 import type { Series } from "../src/index.js";
 import { connectIn, seriesIn } from "./chromium.js";
 import type { Reply } from "./proxy.js";
-import { SlowUplink } from "./slow-uplink.js";
+import { SlowLink } from "./slow-link.js";
 import { FILLER, Testbed } from "./testbed.js";
 
 const LISTED = "phishing.example";
@@ -306,7 +306,7 @@ test("twenty lists take one hint each", async () => {
 
 /** The bytes that a new client sends for calls with these numbers of keys, through an uplink of this rate. */
 async function bytesSent(node: LocalNode, bitsPerSecond: number, timeoutMs: number, calls: number[]) {
-  const uplink = new SlowUplink(bitsPerSecond);
+  const uplink = new SlowLink({ roundTripMs: 0, bitsPerSecond: { up: bitsPerSecond, down: Number.POSITIVE_INFINITY } });
   try {
     const series = seriesIn(await connectIn(testbed.page, await uplink.to(node.webAddress), { timeoutMs }), "sites");
     let sent = 0;

@@ -12,7 +12,7 @@ use anyhow::{Result, ensure};
 use futures::future::{join_all, try_join_all};
 use serde_json::json;
 use silhouette_client::Series;
-use silhouette_harness::{cgroup::Cgroup, node::Node, waiting::eventually};
+use silhouette_harness::{SlowLink, addresses::own_host, cgroup::Cgroup, node::Node, waiting::eventually};
 use silhouette_proto::v1;
 use silhouette_report::{
     parts::CROWDS,
@@ -23,7 +23,6 @@ use tokio::{task::JoinSet, time::sleep};
 use crate::{
     lookups::calls_per_second,
     public_list::{NEEDS_ROOT, PublicList, look_up},
-    relay::Relay,
     rounds::configuration,
     signed_list::parts,
     usage::cpu_seconds,
@@ -86,8 +85,11 @@ async fn burst(report: &mut Report, list: &PublicList) -> Result<()> {
 
 async fn slow_visitors(report: &mut Report, list: &PublicList) -> Result<()> {
     let mirror = list.start_mirror("slow", configuration()).await?;
-    let relay = Relay::to(mirror.addresses().client, 100_000.0).await?;
-    let readers = (0..200).map(|_| list.reader(relay.address)).collect::<Result<_>>()?;
+    let links: Vec<_> = (0..200).map(|_| SlowLink::new(100_000)).collect();
+    let mut readers = Vec::new();
+    for link in &links {
+        readers.push(list.reader(link.to(mirror.addresses().client).await?)?);
+    }
     let (failures, seconds) = all_at_once(readers, 1).await?;
     let refused = mirror.metric_with("grpc_server_handled_total", &["grpc_code=\"ResourceExhausted\""]).await?;
     let row = Row::new(CROWDS, "visitors that fail, of 200 at 100 kbit/s behind one address", "", failures);
@@ -123,11 +125,12 @@ async fn overload(report: &mut Report, list: &PublicList) -> Result<()> {
         }
     }
 
-    let (relay, before) = (Relay::to(mirror.addresses().client, f64::INFINITY).await?, count_work(&mirror).await?);
+    let link = SlowLink::new(SlowLink::UNLIMITED).with_source(own_host());
+    let (quiet, before) = (link.to(mirror.addresses().client).await?, count_work(&mirror).await?);
     let crowd = tokio::spawn(offer(readers.clone(), 3.0 * best));
     let (mut lookups, mut failures, mut longest) = (0, 0.0, 0.0_f64);
     while !crowd.is_finished() {
-        let (failed, seconds) = all_at_once(vec![list.reader(relay.address)?], 1).await?;
+        let (failed, seconds) = all_at_once(vec![list.reader(&quiet)?], 1).await?;
         (lookups, failures, longest) = (lookups + 1, failures + failed, longest.max(seconds));
         sleep(Duration::from_secs(1)).await;
     }

@@ -22,7 +22,6 @@ mod public_list;
 mod publishing;
 mod readers;
 mod recovery;
-mod relay;
 mod rounds;
 mod signed_list;
 mod sizes;

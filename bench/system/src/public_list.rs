@@ -1,6 +1,6 @@
 //! A signed list that mirrors serve over TLS to readers without credentials.
 
-use std::net::SocketAddr;
+use std::{fmt::Display, net::SocketAddr};
 
 use anyhow::{Result, ensure};
 use serde_json::json;
@@ -78,7 +78,7 @@ impl PublicList {
     }
 
     /// A new client with default settings, which has its own connection.
-    pub(crate) fn reader(&self, server: SocketAddr) -> Result<Series> {
+    pub(crate) fn reader(&self, server: impl Display) -> Result<Series> {
         self.reader_of(vec![server.to_string()])
     }
 

@@ -5,7 +5,7 @@
 
 use std::{
     io,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -38,6 +38,7 @@ const BACKLOG: u32 = 1_024;
 #[derive(Debug)]
 pub struct SlowLink {
     line: Arc<Line>,
+    source: Option<IpAddr>,
     listeners: Mutex<JoinSet<()>>,
 }
 
@@ -63,7 +64,13 @@ impl SlowLink {
         let direction = || Direction { busy_until: Mutex::new(Instant::now()), bytes: AtomicU64::new(0) };
         let bits_per_second = watch::Sender::new(bits_per_second);
         let line = Line { bits_per_second, up: direction(), down: direction() };
-        Self { line: Arc::new(line), listeners: Mutex::default() }
+        Self { line: Arc::new(line), source: None, listeners: Mutex::default() }
+    }
+
+    /// Lets servers see the link's connections come from this address.
+    #[must_use]
+    pub fn with_source(self, source: IpAddr) -> Self {
+        Self { source: Some(source), ..self }
     }
 
     /// Changes the rate, also for open connections. At a rate of 0, they stay open and carry nothing.
@@ -77,12 +84,12 @@ impl SlowLink {
         let server = lookup_host(server).await?.next().context("the server has no address")?;
         let socket = small_socket(server)?;
         socket.bind(SocketAddr::new(server.ip(), 0)).context("the link cannot listen")?;
-        let (listener, line) = (socket.listen(BACKLOG)?, Arc::clone(&self.line));
+        let (listener, line, source) = (socket.listen(BACKLOG)?, Arc::clone(&self.line), self.source);
         let address = listener.local_addr()?.to_string();
         self.listeners.lock().spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {
-                connections.spawn(Arc::clone(&line).connect(client, server));
+                connections.spawn(Arc::clone(&line).connect(client, source, server));
                 while connections.try_join_next().is_some() {}
             }
         });
@@ -101,8 +108,12 @@ impl SlowLink {
 }
 
 impl Line {
-    async fn connect(self: Arc<Self>, mut client: TcpStream, server: SocketAddr) -> Result<()> {
-        let mut server = small_socket(server)?.connect(server).await?;
+    async fn connect(self: Arc<Self>, mut client: TcpStream, source: Option<IpAddr>, server: SocketAddr) -> Result<()> {
+        let socket = small_socket(server)?;
+        if let Some(source) = source {
+            socket.bind(SocketAddr::new(source, 0))?;
+        }
+        let mut server = socket.connect(server).await?;
         client.set_nodelay(true)?;
         server.set_nodelay(true)?;
         let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());

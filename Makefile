@@ -111,7 +111,7 @@ clean: ## Delete the target directory
 	$(CARGO) clean
 
 ##@ Test
-.PHONY: test test-long check stress ci ci-full ci-extras ci-kind slowest-tests
+.PHONY: test test-long check stress stress-tools ci ci-full ci-extras ci-kind slowest-tests
 .PHONY: test-programs test-tools test-runner unit doctests python python-package python-interpreter python-environment
 .PHONY: test-arm test-constant-time lint lint-extras audit linters hakari
 
@@ -141,15 +141,17 @@ check: setup ## Format-check, lint and test one crate (CRATE=lists names its fol
 # How often `make stress` runs each test.
 REPEAT := 3
 STALL_SYNCS := $(TARGET)/stall-syncs.so
+STRESS := SILHOUETTE_STALL_SYNCS="$(STALL_SYNCS)" $(NEXTEST) --test-threads 4 \
+	--config 'target."cfg(all())".runner = "tests/tools/stressed.sh"'
 
-stress: export SILHOUETTE_STALL_SYNCS = $(STALL_SYNCS)
 stress: export TMPDIR ?= /var/tmp
-stress: programs short-test-tools ## Repeat short tests on one core, with syncs that stall (TESTS=NAME selects some; REPEAT=3; needs Linux)
+stress: stress-tools ## Repeat short tests on one core, with syncs that stall (TESTS=NAME selects some; REPEAT=3; needs Linux)
+	$(STRESS) --stress-count $(REPEAT) -- --skip long:: $(TESTS)
+
+stress-tools: programs short-test-tools
 	@[ "$$(uname)" = Linux ] || { echo "stress: this needs Linux" >&2; exit 2; }
 	@$(GET_NEXTEST)
 	cc -shared -fPIC -o "$(STALL_SYNCS)" tests/tools/stall_syncs.c
-	$(NEXTEST) --stress-count $(REPEAT) --test-threads 4 --config 'target."cfg(all())".runner = "tests/tools/stressed.sh"' \
-		-- --skip long:: $(TESTS)
 
 LANES := SILHOUETTE_TIME_LIMITS=1 tests/tools/count-skipped.sh .ci/lanes.sh
 
@@ -317,7 +319,7 @@ OLD_COMMIT := $(if $(RELEASE),$(call commit-of,V$(subst .,_,$(RELEASE))),$(RELEA
 # A new compiler builds the release again, so that both sides are optimised alike.
 OLD_BUILD = $(CACHE)/optimised/$(OLD_COMMIT)-$(word 2,$(shell rustc --version))
 BUILDS = "$(or $(OLD),$(OLD_BUILD))" "$(or $(NEW),$(BIN))"
-COMPARE_CHECKS = python3 bench/release/checks.py $(BUILDS) --report "$(REPORT)"
+COMPARE_CHECKS = PYTHONPATH=tests/tools python3 bench/release/checks.py $(BUILDS) --report "$(REPORT)"
 # Cargo runs a benchmark in its package's folder, so the paths must be absolute.
 COMPARE_ROUNDS = new=$$(realpath "$(or $(NEW),$(BIN))") && old=$$(realpath "$(or $(OLD),$(OLD_BUILD))") && \
 	SILHOUETTE_BINARIES="$$new" $(CLUSTERS) last-release "$$old" "$$new"

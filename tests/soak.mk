@@ -3,7 +3,7 @@
 # For each part, tests/tools/soak.py makes soak-build-PART once. Then it makes soak-run-PART, within a time limit and with
 # SILHOUETTE_SEED, SILHOUETTE_SOAK and the variables of CI. A recipe must fail if it runs no test, as nextest does.
 
-SOAK_REPEATED := histories durability simulators properties
+SOAK_REPEATED := histories durability simulators properties stress
 SOAK_ONCE := salts power interleavings year statistics sanitize kernels
 SOAK_OPTIONAL := day sizes proxies small-machine released-0.1 released-0.2 released-0.3 released-0.4 released-0.5 released-0.6 released-0.7
 
@@ -64,6 +64,13 @@ soak-run-properties:
 	$(NEXTEST) --filterset 'not package(silhouette-tests)' $$(tests/tools/list-properties.sh)
 	$(NEXTEST) --filterset 'package(silhouette-lists)'
 	$(PYTEST) tests/test_urls.py
+
+soak-build-stress: stress-tools
+	$(TEST) --no-run
+
+# All short tests would exceed the time limit, so the seed chooses a sixteenth of them.
+soak-run-stress:
+	$(STRESS) --partition hash:$$((SILHOUETTE_SEED % 16 + 1))/16 -- --skip long::
 
 soak-run-statistics:
 	$(NEXTEST) --profile long --run-ignored only --filterset 'kind(test) and (package(silhouette-okvs) or package(silhouette-pir))'

@@ -28,6 +28,8 @@ struct Rank {
     is_full_of_keys: bool,
     /// Whether it has URLs, in a table where those beat names.
     has_wanted_urls: bool,
+    /// Whether some of those URLs are more than a name with a port.
+    has_whole_urls: bool,
     usual_host: HostClass,
     title: TitleClass,
     /// A feed's links to its own reports all have the same host.
@@ -122,9 +124,11 @@ impl Table<'_> {
         // A proxy logs a tunnel as `name:443`.
         let urls = keys.iter().filter(|(key, _)| key.contains([':', '/'])).count();
         let has_urls = usual_host == HostClass::NameOrUrl && urls * 2 > keys.len() && title != TitleClass::Detail;
+        let has_wanted_urls = has_urls && (self.kind == KeyKind::Url || self.is_log());
         Some(Rank {
             is_full_of_keys: self.is_full_of_keys(index),
-            has_wanted_urls: has_urls && (self.kind == KeyKind::Url || self.is_log()),
+            has_wanted_urls,
+            has_whole_urls: has_wanted_urls && keys.iter().any(|(key, _)| key.contains('/')),
             usual_host,
             title,
             has_several_hosts: keys.iter().any(|(_, host)| *host != keys[0].1),

@@ -109,12 +109,12 @@ pub enum FileError {
         /// The line in which the row begins, from 1.
         line: usize,
     },
-    /// A row has a host to look up in a list of URLs, and more than one field that could be its path.
+    /// A row has a host to look up in a list of URLs, and more than one field that could be its path or its query.
     #[error(
-        "line {line}: it is unclear which field is the path of the URL; write whole URLs to a file first, for example with \
+        "line {line}: it is unclear which fields are the path and the query; write whole URLs to a file first, such as with \
          awk '{{print $5 $8}}' if the hosts are in column 5 and the paths in column 8"
     )]
-    SeveralPaths {
+    UnclearUrl {
         /// The line in which the row begins, from 1.
         line: usize,
     },

@@ -22,6 +22,8 @@ pub(super) struct LogLayout<'a> {
     query: Option<usize>,
     /// The usual result of [`quoted_blanks`].
     quoted_blanks: usize,
+    /// Whether nearly all rows have the same number of fields.
+    is_even: bool,
 }
 
 impl<'a> LogLayout<'a> {
@@ -34,17 +36,20 @@ impl<'a> LogLayout<'a> {
         };
         let counts: Vec<_> = table.sample.iter().map(|row| quoted_blanks(row, key)).collect();
         let usual = counts.iter().max_by_key(|count| counts.iter().filter(|other| other == count).count());
-        let (path, query) = (titled(&["path", "uri-stem"]), titled(&["query", "query_string", "args"]));
-        Self { table, key, path, query, quoted_blanks: usual.copied().unwrap_or(0) }
+        let (path, query) = (titled(&["path", "uri", "uri-stem"]), titled(&["query", "query_string", "args"]));
+        let is_even = table.rows_of_width(table.width) * 5 >= table.sample.len() * 4;
+        Self { table, key, path, query, quoted_blanks: usual.copied().unwrap_or(0), is_even }
     }
 
     /// Whether a field with a separator in it has moved the key to another column. Words such as `GET` are valid hosts.
     pub(super) fn is_shifted(&self, row: &Row) -> bool {
         let Table { kind, separator, width, .. } = *self.table;
         let has_key = |index| self.table.is_typical(field(row, index));
-        // In a hosts file, further fields are further names.
-        let has_moved =
-            width > 2 && !has_key(self.key) && (self.key + row.fields.len()).checked_sub(width).is_some_and(has_key);
+        // In a hosts file, further fields are further names. If the rows' widths vary anyway, a valid key is taken as it is.
+        let has_moved = width > 2
+            && row.fields.len() != width
+            && (self.is_even || !has_key(self.key))
+            && (self.key + row.fields.len()).checked_sub(width).is_some_and(has_key);
         kind.has_hosts() && (has_moved || separator == BLANKS && quoted_blanks(row, self.key) != self.quoted_blanks)
     }
 
@@ -54,42 +59,51 @@ impl<'a> LogLayout<'a> {
         if self.table.kind != KeyKind::Url || key.contains('?') || !self.table.is_typical(key) {
             return Ok(String::new());
         }
-        let is_host = !key.split_once("://").map_or(key, |(_, rest)| rest).contains('/');
-        let path_column = if is_host { self.path_column(row)? } else { None };
-        let path = path_column.map(|index| field(row, index)).unwrap_or_default();
-        let query = match path_column {
-            _ if path.contains('?') => None,
-            Some(index) if self.query.is_none() => {
-                (index + 1..row.fields.len()).map(|it| field(row, it)).find(|it| is_query(it))
-            }
-            Some(_) => self.query.map(|index| field(row, index)).filter(|query| !query.is_empty()),
-            None => Some(field(row, self.query.unwrap_or(self.key + 1))).filter(|query| is_query(query)),
-        };
-        let slash = if path.is_empty() || path.starts_with('/') { "" } else { "/" };
-        let query = query.map(|query| format!("?{}", query.trim_start_matches('?'))).unwrap_or_default();
-        Ok(format!("{slash}{path}{query}"))
+        let is_site = !key.split_once("://").map_or(key, |(_, rest)| rest).trim_end_matches('/').contains('/');
+        let (column, path) = if is_site { self.path(row)? } else { None }.unwrap_or((self.key, ""));
+        let query = if path.contains('?') { "" } else { self.query(row, column)? };
+        let slash = if path.is_empty() || key.ends_with('/') { "" } else { "/" };
+        let mark = if query.is_empty() { "" } else { "?" };
+        Ok(format!("{slash}{}{mark}{}", path.strip_prefix('/').unwrap_or(path), query.trim_start_matches('?')))
     }
 
-    fn path_column(&self, row: &Row) -> Result<Option<usize>, FileError> {
-        let paths: Vec<_> = path_columns(row).collect();
-        let titled = self.path.filter(|index| !field(row, *index).is_empty());
-        match paths[..] {
-            _ if paths.contains(&(self.key + 1)) => Ok(Some(self.key + 1)),
-            [] => Ok(titled),
-            [only] => Ok(Some(only)),
-            _ => Err(FileError::SeveralPaths { line: row.line }),
+    /// The row's path, with its column. Some logs have it twice, once with the query.
+    fn path<'r>(&self, row: &'r Row) -> Result<Option<(usize, &'r str)>, FileError> {
+        let titled = self.path.map(|index| (index, field(row, index))).filter(|(_, path)| !path.is_empty());
+        match paths(row).max_by_key(|(_, path)| path.len()) {
+            Some(longest) if paths(row).all(|(_, path)| longest.1.starts_with(path)) => Ok(Some(longest)),
+            Some(_) if titled.is_none() => Err(FileError::UnclearUrl { line: row.line }),
+            _ => Ok(titled),
+        }
+    }
+
+    /// The query that belongs to the path in this column, or nothing.
+    fn query<'r>(&self, row: &'r Row, path: usize) -> Result<&'r str, FileError> {
+        let next = field(row, self.query.unwrap_or(path + 1));
+        if is_query(next) || self.query.is_some() && path != self.key {
+            return Ok(next);
+        }
+        // A key with a path of its own is probably complete.
+        let others = (0..row.fields.len()).filter(|index| path != self.key && *index != path);
+        match others.map(|index| field(row, index)).filter(|field| is_query(field)).collect::<Vec<_>>()[..] {
+            [] => Ok(""),
+            [only] => Ok(only),
+            _ => Err(FileError::UnclearUrl { line: row.line }),
         }
     }
 }
 
 /// Whether a row has a path that is not in this URL, which is then a referrer and not the URL of the request.
 pub(super) fn has_other_path(row: &Row, url: &str) -> bool {
-    let mut paths = path_columns(row).peekable();
-    url.contains("://") && paths.peek().is_some() && paths.all(|index| !url.contains(field(row, index)))
+    url.contains("://") && paths(row).next().is_some() && paths(row).all(|(_, path)| !url.contains(path))
 }
 
-fn path_columns(row: &Row) -> impl Iterator<Item = usize> {
-    (0..row.fields.len()).filter(|index| field(row, *index).starts_with('/'))
+/// The fields that are paths, or that have one as `GET /a HTTP/1.1` does, with their columns.
+fn paths(row: &Row) -> impl Iterator<Item = (usize, &str)> {
+    (0..row.fields.len()).filter_map(|index| match field(row, index) {
+        path if path.starts_with('/') => Some((index, path)),
+        text => text.split([' ', '"']).find(|word| word.starts_with('/') && word.len() > 1).map(|path| (index, path)),
+    })
 }
 
 /// A field without its quotes. It is empty if it is missing.

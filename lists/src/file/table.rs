@@ -96,11 +96,11 @@ impl<'a> Table<'a> {
             table
         };
         let is_divided = |table: &Self| table.width > 1 && table.most(|row| row.fields.len() > 1);
-        // The last wins a tie: between tabs and semicolons, commas are often part of a field.
+        // The last with keys wins a tie: between tabs and semicolons, commas are often part of a field.
         let separators: &[u8] = if kind == KeyKind::Hex { b":|,;\t" } else { b"|,;\t" };
         let divided = separators.iter().copied().map(with).filter(|table| is_divided(table) && !table.splits_urls());
         let words = || Some(with(BLANKS)).filter(|table| is_divided(table) && table.has_blanks_between_columns());
-        match (named, divided.max_by_key(|table| table.rows_of_width(table.width))) {
+        match (named, divided.max_by_key(|table| (table.rows_of_width(table.width), table.key_column().is_some()))) {
             (Some(separator), _) => with(separator),
             // In a web server's log, the names of browsers have commas and semicolons.
             (None, Some(table)) if kind != KeyKind::Text && table.key_column().is_none() => {
@@ -116,7 +116,7 @@ impl<'a> Table<'a> {
         self.kind != KeyKind::Text || first.len() > 1 && !first[0].starts_with('"')
     }
 
-    fn rows_of_width(&self, width: usize) -> usize {
+    pub(super) fn rows_of_width(&self, width: usize) -> usize {
         self.sample.iter().filter(|row| row.fields.len() == width).count()
     }
 
@@ -200,7 +200,13 @@ impl<'a> Table<'a> {
         let row = |comment: &str| {
             let text = comment.trim_start_matches(['#', '!', ';', '/', ' ']);
             let text = TITLE_DIRECTIVES.iter().find_map(|directive| text.strip_prefix(directive)).unwrap_or(text);
-            let row = rows(text, 0, self.separator).next();
+            // CloudFront separates its titles with spaces, and its fields with tabs.
+            let separator = if comment.starts_with("#Fields: ") && !text.contains('\t') && self.separator == b'\t' {
+                BLANKS
+            } else {
+                self.separator
+            };
+            let row = rows(text, 0, separator).next();
             row.filter(|row| row.fields.len() == self.width && row.filled() > 0)
         };
         self.comments.rsplit(['\r', '\n']).find_map(row)

@@ -190,6 +190,11 @@ fn a_url_that_is_spread_over_columns_is_read_whole() {
         ("", "10:00 10.0.0.% https://r%.example/ GET s%.example /a?id=7", LINES),
         ("", "10:00 10.0.0.% GET s%.example /a https://s%.example/a?id=7", LINES),
         ("", "s%.example\tGET\t/a\tid=7", LINES),
+        ("", "s%.example:80 10.0.0.% - - [10:00] \"GET https://s%.example/a?id=7 HTTP/1.1\" 200", LINES),
+        ("#Fields: time host path cookie query\n", "10:00\ts%.example\t/a\tsession=1\tid=7", LINES),
+        ("", "%,s%.example,GET /a?id=7 HTTP/1.1", CSV),
+        ("", "%,id=7,https://s%.example/,/a", CSV),
+        ("", "%,s%.example,/a,/a?id=7,\"Mozilla/5.0 (X11; Linux; x64)\"", CSV),
         ("id,query,path,host\n", "%,id=7,/a,s%.example", CSV),
         ("id,host,method,path,query\n", "%,s%.example,GET,a,id=7", CSV),
         ("host,method,path\n", "s%.example,GET,/a?id=7", KeyLayout::Csv { has_titles: true }),
@@ -220,6 +225,8 @@ fn a_row_whose_url_is_unclear_is_invalid_and_its_neighbours_are_read() {
             "not in the selected column",
         ),
         ("%,News,GET,s%.example,/a", "%,Arts,Crafts,GET,secret.example,/a", "not in the selected column"),
+        ("% ann s%.example GET /a", "% CORP ann.lee secret.example GET /a", "not in the selected column"),
+        ("%,s%.example,/a,200,-,-", "%,secret.example,/a,200,session=1,id=7", "write whole URLs to a file"),
         ("%,s%.example,GET,/a,-", "%,secret.example,GET,/a,/usr/bin/curl", "write whole URLs to a file"),
     ] {
         let KeyFile { column, bad_rows, .. } = read_log(&table("", &[usual, usual, usual, usual, odd]), LINES);

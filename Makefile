@@ -146,7 +146,9 @@ STRESS := SILHOUETTE_STALL_SYNCS="$(STALL_SYNCS)" $(NEXTEST) --test-threads 4 \
 
 stress: export TMPDIR ?= /var/tmp
 stress: stress-tools ## Repeat short tests on one core, with syncs that stall (TESTS=NAME selects some; REPEAT=3; needs Linux)
-	$(STRESS) --stress-count $(REPEAT) -- --skip long:: $(TESTS)
+	@for name in $(TESTS); do $(TEST) --quiet --tests -- --list --skip long:: "$$name" | grep ': test$$' >/dev/null || { \
+		echo "stress: no short test has $$name in its name" >&2; exit 2; }; done
+	$(STRESS) --stress-count $(REPEAT) --status-level pass -- --skip long:: $(TESTS)
 
 stress-tools: programs short-test-tools
 	@[ "$$(uname)" = Linux ] || { echo "stress: this needs Linux" >&2; exit 2; }

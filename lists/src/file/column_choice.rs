@@ -26,15 +26,19 @@ const KEY_TITLES: [&str; 7] = ["domain", "host", "indicator", "ioc", "query", "u
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     is_full_of_keys: bool,
-    /// Whether it has URLs, in a table where those beat names.
-    has_wanted_urls: bool,
-    /// Whether some of those URLs are more than a name with a port.
-    has_whole_urls: bool,
+    /// `None` unless it has URLs, in a table where those beat names.
+    wanted_urls: Option<UrlClass>,
     usual_host: HostClass,
     title: TitleClass,
     /// A feed's links to its own reports all have the same host.
     has_several_hosts: bool,
     position: Reverse<usize>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum UrlClass {
+    NamesWithPorts,
+    Whole,
 }
 
 /// A later class is more likely to be listed.
@@ -125,10 +129,11 @@ impl Table<'_> {
         let urls = keys.iter().filter(|(key, _)| key.contains([':', '/'])).count();
         let has_urls = usual_host == HostClass::NameOrUrl && urls * 2 > keys.len() && title != TitleClass::Detail;
         let has_wanted_urls = has_urls && (self.kind == KeyKind::Url || self.is_log());
+        let url_class =
+            if keys.iter().any(|(key, _)| key.contains('/')) { UrlClass::Whole } else { UrlClass::NamesWithPorts };
         Some(Rank {
             is_full_of_keys: self.is_full_of_keys(index),
-            has_wanted_urls,
-            has_whole_urls: has_wanted_urls && keys.iter().any(|(key, _)| key.contains('/')),
+            wanted_urls: has_wanted_urls.then_some(url_class),
             usual_host,
             title,
             has_several_hosts: keys.iter().any(|(_, host)| *host != keys[0].1),

@@ -166,7 +166,7 @@ impl Keys {
             let (line, key) = (row.line, row.fields.get(selection.key).map_or("", String::as_str));
             match kind {
                 RowKind::Entry if log.is_shifted(&row) => {
-                    self.file.bad_rows.push((line, FileError::ShiftedRow { line }))
+                    self.file.bad_rows.push((line, FileError::ShiftedRow { line }));
                 }
                 RowKind::Entry => {
                     self.add_from_row(key, &row, &log, text);
@@ -235,7 +235,7 @@ impl Keys {
                 Some(titles) if titles.fields == row.fields => {}
                 Some(titles) if line < titles.line => self.note(Finding::AboveTitles, line),
                 Some(titles) if titles.fields[key].starts_with(' ') => {
-                    self.add_from_row(field.trim_start(), &row, &log, text)
+                    self.add_from_row(field.trim_start(), &row, &log, text);
                 }
                 _ if row.fields.len() == 1 => {
                     // A few rows may have a note after their key.

@@ -69,7 +69,8 @@ impl<'a> LogLayout<'a> {
 
     /// The row's path, with its column. Some logs have it twice, once with the query.
     fn path<'r>(&self, row: &'r Row) -> Result<Option<(usize, &'r str)>, FileError> {
-        let titled = self.path.map(|index| (index, field(row, index))).filter(|(_, path)| !path.is_empty());
+        let is_path = |path: &str| path.starts_with('/') || !path.is_empty() && !path.contains("://");
+        let titled = self.path.map(|index| (index, field(row, index))).filter(|(_, path)| is_path(path));
         match paths(row).max_by_key(|(_, path)| path.len()) {
             Some(longest) if paths(row).all(|(_, path)| longest.1.starts_with(path)) => Ok(Some(longest)),
             Some(_) if titled.is_none() => Err(FileError::UnclearUrl { line: row.line }),

@@ -1,5 +1,7 @@
 //! Every command that the documentation shows runs, and prints what is shown.
 
+mod figures;
+
 use std::{env, fs};
 
 use anyhow::{Context as _, Result, ensure};

@@ -6,14 +6,14 @@ use anyhow::{Result, ensure};
 use silhouette_pir::okvs::Encoding;
 
 use crate::{
-    parts::DETAILS,
+    parts::{DETAILS, OKVS},
     peers::paxos,
     report::{Report, Row},
     rounds::{Size, encode_by, key, value},
     stopwatch::{FEW, fastest_alone},
+    tuning::MILLION,
 };
 
-const NUMEROUS: Size = Size { log_pairs: 20, value_bytes: 8 };
 const LONG: Size = Size { log_pairs: 16, value_bytes: 1024 };
 
 /// Measures a round of many short values and one of long values.
@@ -23,19 +23,11 @@ pub fn measure(report: &mut Report) -> Result<()> {
 }
 
 fn numerous(report: &mut Report) -> Result<()> {
-    let row = Row::new(DETAILS, format!("encode {NUMEROUS}"), "s", encode_seconds(NUMEROUS)?);
-    let paxos = paxos::Store::encode(NUMEROUS.pairs());
+    let row = Row::new(OKVS, "encode a million pairs", "s", encode_seconds(MILLION)?);
+    let paxos = paxos::Store::encode(MILLION.pairs());
     report.add(row.beside("okvs 0.2", paxos.seconds))?;
 
-    let (_, encoding) = NUMEROUS.encoding()?;
-    let bytes = encoding.to_bytes();
-    let keys: Vec<_> = (0..NUMEROUS.pairs()).map(key).collect();
-    let decode = || anyhow::Ok(Encoding::from_bytes(&bytes)?.get_all(&keys));
-    let right = |(number, found): (u64, Option<Vec<u8>>)| found == Some(value(number, NUMEROUS.value_bytes));
-    ensure!((0..).zip(decode()?).all(right), "a key decodes to another value");
-    let seconds = fastest_alone(FEW, decode);
-    let name = format!("decode all keys of a downloaded {NUMEROUS}");
-    let row = Row::new(DETAILS, name, "s", seconds);
+    let row = Row::new(OKVS, "decode all their keys", "s", decode_seconds(MILLION)?);
     report.add(row.beside("okvs 0.2", paxos.decode_seconds()))
 }
 
@@ -48,4 +40,14 @@ fn encode_seconds(size: Size) -> Result<f64> {
     // Timed runs ignore errors, so a failure would look like a fast run.
     encode_by(&plan, &pairs, NonZeroUsize::MIN)?;
     Ok(fastest_alone(FEW, || encode_by(&plan, &pairs, NonZeroUsize::MIN)))
+}
+
+/// Seconds from a downloaded encoding to the values of all its keys.
+pub fn decode_seconds(size: Size) -> Result<f64> {
+    let bytes = size.encoding()?.1.to_bytes();
+    let keys: Vec<_> = (0..size.pairs()).map(key).collect();
+    let decode = || anyhow::Ok(Encoding::from_bytes(&bytes)?.get_all(&keys));
+    let right = |(number, found): (u64, Option<Vec<u8>>)| found == Some(value(number, size.value_bytes));
+    ensure!((0..).zip(decode()?).all(right), "a key decodes to another value");
+    Ok(fastest_alone(FEW, decode))
 }

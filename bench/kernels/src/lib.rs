@@ -12,5 +12,6 @@ pub mod retrieval;
 pub mod scan;
 pub mod stopwatch;
 pub mod timing;
+pub mod tuning;
 
 pub use silhouette_report::{bandwidth, machine, parts, report, rounds};

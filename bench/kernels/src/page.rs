@@ -12,8 +12,8 @@ use anyhow::{Context as _, Result};
 
 use crate::{
     parts::{
-        AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DOMAINS, ETCD, GIGABYTE,
-        LARGE_LIST, MIRRORS, PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
+        AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DETAILS, DOMAINS, ETCD,
+        GIGABYTE, LARGE_LIST, MIRRORS, OKVS, PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
     },
     plot::{Bar, ratios},
     report::{Report, Row},
@@ -22,26 +22,66 @@ use crate::{
 const FIGURES: &str = "bench/figures.json";
 const SIZING_PAGE: &str = "docs/operating/capacity.md";
 const COMPARISONS_PAGE: &str = "docs/reference/comparisons.md";
+const ROUNDS_PAGE: &str = "docs/guides/rounds.md";
 const METHOD_PAGE: &str = "bench/README.md";
 const CHART: &str = "docs/pictures/performance.svg";
 const README: &str = "README.md";
 
 /// The rows of the README: their part and name, and their wording there.
-const HEADLINES: [(&str, &str, &str); 10] = [
-    (CAPACITY, "prepare 2^20 x 8 B", "encoding a round of a million pairs"),
-    (PEERS, "a lookup in a million pairs: the node's time", "a private lookup in a million pairs: the node's time"),
-    (PEERS, "a first lookup in a million pairs: traffic", "a first private lookup in a million pairs: traffic"),
-    (PEERS, "a first lookup in 65,536 pairs: traffic", "a first private lookup in 65,536 pairs: traffic"),
-    (PEERS, "a further lookup in 65,536 pairs: traffic", "each further one: traffic"),
-    (BUSY_CLUSTER, "default rounds: throughput", "peak throughput, with 32 rounds of ten workers who publish and read"),
-    (ETCD, "a round of 4 workers with 250 pairs each", "a lone round of 4 workers with 250 pairs each"),
-    (ETCD, "the leader is killed, until the next publication is durable", "failover after the leader is killed"),
+const HEADLINES: [(&str, &str, &str); 9] = [
+    (
+        PEERS,
+        "a million pairs, default: traffic of a first lookup",
+        "traffic of a first private lookup in a million pairs, by default",
+    ),
+    (
+        PEERS,
+        "a million pairs, tuned: traffic of a first lookup",
+        "traffic of a first private lookup, with `--value-type u64 --small-hint --expected-lookups 1`",
+    ),
+    (PEERS, "a million pairs, default: the node's time for a lookup", "the node's time for a lookup, by default"),
+    (
+        PEERS,
+        "a million pairs, tuned: the node's time for a lookup",
+        "the node's time for a lookup, with those three flags",
+    ),
+    (CAPACITY, "prepare 2^20 x 64 B", "encoding a million pairs, with room for the default of 64 bytes per value"),
+    (
+        BUSY_CLUSTER,
+        "default rounds: throughput",
+        "peak throughput, with 32 small rounds at once that workers publish and read",
+    ),
+    (
+        ETCD,
+        "a round of 4 workers with 250 pairs each",
+        "a lone round of 4 workers with 250 pairs each, until it is Ready",
+    ),
+    (
+        ETCD,
+        "the leader is killed, until the next publication is durable",
+        "failover, if the leader's process dies but its machine stays up",
+    ),
     (
         DOMAINS,
         "a new client checks a URL against a million domains",
-        "a first check against a million domains: traffic",
+        "traffic of a first check against a signed list of a million domains",
     ),
-    (SIZING, "1,000,000,000 keys: first lookup", "a first check against a billion hashes: traffic"),
+];
+
+/// The same for the table of targets for rounds.
+const TARGETS: [(&str, &str, &str); 12] = [
+    (DETAILS, "a further lookup in 1,048,576 pairs: latency", "latency of a further lookup in a million pairs"),
+    (CAPACITY, "prepare 2^10 x 8 B", "encoding 1,024 pairs"),
+    (CAPACITY, "prepare 2^16 x 8 B", "encoding 65,536 pairs"),
+    (CAPACITY, "prepare 2^20 x 8 B", "encoding a million pairs"),
+    (CAPACITY, "decode 2^10 x 8 B", "decoding 1,024 pairs"),
+    (CAPACITY, "decode 2^16 x 8 B", "decoding 65,536 pairs"),
+    (CAPACITY, "decode 2^20 x 8 B", "decoding a million pairs"),
+    (DETAILS, "private queries in 1,048,576 pairs: throughput", "one node's throughput in a million pairs"),
+    (BUSY_CLUSTER, "default rounds: throughput", "peak throughput of three nodes, in rounds of 1,000 pairs"),
+    (DETAILS, "memory of another Ready round of 2^20 x 8 B", "a node's memory for a Ready round of a million pairs"),
+    (DETAILS, "a further call in 2^20 x 8 B: traffic", "traffic of a further call in a million pairs"),
+    (DETAILS, "a further call in 2^20 x 8 B: the node's time", "the node's time for that call"),
 ];
 
 /// Adds the report's figures to those of the repository in `root`, and writes its pages.
@@ -55,8 +95,17 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     let alone = |name| (name, tables::figures(&part(name)));
     let beside_peers = |name| (name, tables::beside_peers(&part(name)));
     let by_size = |name, titles| (name, tables::sizing(&part(SIZING), titles));
+    let reworded = |&(name, work, wording): &(&str, &str, &str)| {
+        let row = part(name)
+            .into_iter()
+            .find(|row| row.name == work)
+            .with_context(|| format!("{work:?} was never measured"))?;
+        anyhow::Ok(Row { name: wording.to_owned(), ..row.clone() })
+    };
 
+    fill(&root.join(ROUNDS_PAGE), &[("tunings", tables::tunings()?)])?;
     let mut sizing = vec![
+        ("targets", tables::targets(&TARGETS.iter().map(reworded).collect::<Result<Vec<_>>>()?)),
         by_size("traffic", tables::TRAFFIC),
         by_size(SIZING, tables::MACHINES),
         by_size("dollars", tables::DOLLARS),
@@ -68,7 +117,7 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
 
     let cores = (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"]));
     let mut comparisons = vec![by_size("downloads", tables::DOWNLOADS), alone(GIGABYTE), cores];
-    comparisons.extend([PEERS, ETCD, BUSY_CLUSTER].map(beside_peers));
+    comparisons.extend([OKVS, PEERS, ETCD, BUSY_CLUSTER].map(beside_peers));
     fill(&root.join(COMPARISONS_PAGE), &comparisons)?;
 
     let mut large_lists = part(LARGE_LIST);
@@ -82,16 +131,16 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     method.extend([SCAN, CROWDS, READERS, RECOVERY].map(alone));
     fill(&root.join(METHOD_PAGE), &method)?;
 
-    let headlines = HEADLINES.iter().filter_map(|(name, work, wording)| {
-        let row = part(name).into_iter().find(|row| row.name == *work)?;
-        // The README compares with other products, and not with the last release.
-        let beside = row.beside.clone().filter(|_| [PEERS, ETCD, BUSY_CLUSTER].contains(name));
-        Some(Row { name: (*wording).to_owned(), beside, ..row.clone() })
-    });
-    fill(&root.join(README), &[("figures", tables::headlines(&headlines.collect::<Vec<_>>()))])?;
+    let mut headlines = HEADLINES.iter().map(reworded).collect::<Result<Vec<_>>>()?;
+    // The README compares with other products, and not with the last release.
+    headlines.iter_mut().filter(|row| row.part == DOMAINS).for_each(|row| row.beside = None);
+    fill(&root.join(README), &[("figures", tables::headlines(&headlines))])?;
 
-    let bar = |row: &Row| Some(Bar { name: labels::shorten(&row.name), peer: row.beside.clone()?, ratio: row.ratio? });
-    let bars: Vec<_> = [PEERS, ETCD].into_iter().flat_map(part).filter_map(bar).collect();
+    let bar = |row: &Row| {
+        let cost = if row.is_rate() { row.ratio?.recip() } else { row.ratio? };
+        Some(Bar { name: labels::shorten(&row.name), peer: row.beside.clone()?, ratio: cost })
+    };
+    let bars: Vec<_> = [PEERS, ETCD, BUSY_CLUSTER].into_iter().flat_map(part).filter_map(bar).collect();
     fs::write(root.join(CHART), ratios(&bars)).with_context(|| format!("cannot write {CHART}"))
 }
 

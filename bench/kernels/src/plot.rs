@@ -4,9 +4,9 @@ use plotters::prelude::*;
 
 use crate::report::two_digits;
 
-const WIDTH: u32 = 900;
+const WIDTH: u32 = 940;
 /// The width of the rows' names, and the height of a row, in pixels.
-const NAMES: u32 = 400;
+const NAMES: u32 = 440;
 const ROW: u32 = 34;
 const FONT: (&str, u32) = ("sans-serif", 15);
 const BETTER: RGBColor = RGBColor(0x1f, 0x5f, 0x9f);

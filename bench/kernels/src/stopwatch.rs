@@ -32,6 +32,12 @@ pub fn fastest_of<P, T>(runs: usize, mut prepare: impl FnMut() -> P, mut work: i
     (0..runs).map(run).fold(f64::INFINITY, f64::min)
 }
 
+/// Measures two things in turns, so that a change in the machine's load affects both. Returns the least of each.
+pub fn in_turns<T>(turns: usize, both: &[T; 2], seconds: impl Fn(&T) -> f64) -> [f64; 2] {
+    let measurements = (0..turns).map(|_| both.each_ref().map(&seconds));
+    measurements.fold([f64::INFINITY; 2], |least, next| [least[0].min(next[0]), least[1].min(next[1])])
+}
+
 /// The result of some work, and its duration in seconds.
 fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
     let begun = Instant::now();

@@ -14,6 +14,8 @@ pub const DEFAULT_LIMITS: &str = "default-limits";
 pub const PLANNED: &str = "planned";
 /// The bytes of checking a URL.
 pub const DOMAINS: &str = "domains";
+/// Encoding and decoding beside another library.
+pub const OKVS: &str = "okvs";
 /// Private lookups beside other libraries. In each row, less is better.
 pub const PEERS: &str = "peers";
 /// A lookup in the database of 1 GB that papers use.
@@ -34,13 +36,13 @@ pub const READERS: &str = "readers";
 pub const AGENT: &str = "agent";
 /// Failover over slow links, and a follower that returns.
 pub const RECOVERY: &str = "recovery";
-/// The time to encode a round, by its size.
+/// The time to encode and decode a round, by its size.
 pub const CAPACITY: &str = "capacity";
 /// The accuracy of core numbers. Rows are named `CASE: MEASURE`.
 pub const CORES: &str = "cores";
 
 /// The parts whose rows are kept in `bench/figures.json`.
-pub const PUBLISHED: [&str; 19] = [
+pub const PUBLISHED: [&str; 20] = [
     CHECKS,
     BROWSER,
     SIZING,
@@ -48,6 +50,7 @@ pub const PUBLISHED: [&str; 19] = [
     DEFAULT_LIMITS,
     PLANNED,
     DOMAINS,
+    OKVS,
     PEERS,
     GIGABYTE,
     ETCD,

@@ -126,6 +126,11 @@ impl Row {
         Self { ours, range, ..Self::not_run(part, name, unit, None) }
     }
 
+    /// Whether the figures count something per second, so that more is better.
+    pub fn is_rate(&self) -> bool {
+        self.unit.ends_with("/s")
+    }
+
     /// Adds a remark.
     #[must_use]
     pub fn noting(self, remark: &str) -> Self {

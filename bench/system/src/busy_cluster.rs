@@ -34,6 +34,7 @@ const IN_SERIES: usize = 8;
 const WORKERS: usize = 10;
 const PAIRS: u64 = 1_000;
 const TURNS: usize = 5;
+const TARGET_ROUNDS_PER_SECOND: f64 = 50.0;
 
 /// How long a burst offers twice the cluster's throughput.
 const BURST_SECONDS: f64 = 4.0;
@@ -83,7 +84,8 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
         for (measure, unit, figure) in measures {
             let row =
                 Row::median_of(BUSY_CLUSTER, format!("{kind}: {measure}"), unit, turns.iter().map(figure).collect());
-            report.add(row.beside("etcd", medians(&theirs, figure)))?;
+            let row = row.beside("etcd", medians(&theirs, figure));
+            report.add(if row.is_rate() { row.target(Bound::AtLeast(TARGET_ROUNDS_PER_SECOND)) } else { row })?;
         }
     }
     measure_separate_reader(report, &mut cluster).await?;

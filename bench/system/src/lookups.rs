@@ -1,4 +1,4 @@
-//! What a query costs a node beside its kernel alone, and with TLS beside without.
+//! What a query costs a node beside its kernel alone, and with TLS beside without; and the latency of a lookup.
 //!
 //! Unless whole lookups are counted, queries are made beforehand, or the clients would take the node's processors.
 
@@ -34,6 +34,7 @@ const CLIENTS: usize = 32;
 /// How often two sides that alternate are measured, and for how long each time.
 const TURNS: usize = 11;
 const TURN: Duration = Duration::from_secs(1);
+const TIMED_LOOKUPS: u64 = 101;
 /// Queries of one pass, which is the server's default, and at most of one call.
 const TOGETHER: usize = 8;
 
@@ -47,10 +48,28 @@ pub(crate) async fn measure(report: &mut Report) -> Result<()> {
         Ok((cpu_seconds(processes[which])? - before) / (rate * begun.elapsed().as_secs_f64()) * 1e3)
     })
     .await?;
+    measure_latency_and_throughput(report, &node).await?;
     node.cluster.passed();
     let row = Row::new(DETAILS, "a private query in 1,048,576 pairs: the node's processor time", "ms", milliseconds);
     // Handling a query costs about 0.2 ms beside the kernel, so the ratio is 1.2 with AVX2 and 1.8 with the faster VNNI.
     report.add(row.beside("the kernel alone", kernel_milliseconds).ratio_target(Bound::AtMost(2.0)))
+}
+
+/// The latency includes the client's work for a key and its five dummies. The first lookup also fetches the hint.
+async fn measure_latency_and_throughput(report: &mut Report, node: &QueriedNode) -> Result<()> {
+    let (mut milliseconds, mut rates) = (Vec::new(), Vec::new());
+    for number in 0..=TIMED_LOOKUPS {
+        let begun = Instant::now();
+        look_up(&node.readers[0], node.uid, number).await?;
+        milliseconds.push(begun.elapsed().as_secs_f64() * 1e3);
+    }
+    let row = Row::median_of(DETAILS, "a further lookup in 1,048,576 pairs: latency", "ms", milliseconds.split_off(1));
+    report.add(row.target(Bound::AtMost(50.0)))?;
+    for _ in 0..TURNS {
+        rates.push(node.rate(TURN).await?);
+    }
+    let row = Row::median_of(DETAILS, "private queries in 1,048,576 pairs: throughput", "queries/s", rates);
+    report.add(row.target(Bound::AtLeast(500.0)))
 }
 
 /// Measures the throughput cost of TLS, alternating between two nodes.

@@ -14,7 +14,9 @@ use tokio::time::sleep;
 use crate::rounds::{Workers, cluster};
 
 const WORKERS: usize = 16;
-const SIZES: [Size; 2] = [Size { log_pairs: 16, value_bytes: 1024 }, Size { log_pairs: 20, value_bytes: 8 }];
+/// Each with the target for a Ready round, in MB.
+const SIZES: [(Size, f64); 2] =
+    [(Size { log_pairs: 16, value_bytes: 1024 }, 100.0), (Size { log_pairs: 20, value_bytes: 8 }, 30.0)];
 /// Rounds that are held in addition to the first; their mean is reported.
 const MORE_ROUNDS: u32 = 4;
 /// A Ready round's pairs are destroyed after a minute at the latest.
@@ -24,13 +26,13 @@ const GIVEN_BACK: Duration = Duration::from_secs(3);
 
 /// Measures each size on a node of its own.
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {
-    for size in SIZES {
-        memory(report, size).await?;
+    for (size, target) in SIZES {
+        memory(report, size, target).await?;
     }
     Ok(())
 }
 
-async fn memory(report: &mut Report, size: Size) -> Result<()> {
+async fn memory(report: &mut Report, size: Size, target: f64) -> Result<()> {
     let cluster = cluster(1).await?;
     let (node, workers) = (cluster.node(0), Workers::of(&cluster, WORKERS)?);
     let matrix = size.plan()?.matrix_bytes() as f64;
@@ -48,7 +50,7 @@ async fn memory(report: &mut Report, size: Size) -> Result<()> {
     }
     let each = (at_rest(node).await? - with_one) / f64::from(MORE_ROUNDS);
     let row = Row::new(DETAILS, format!("memory of another Ready round of {size}"), "MB", each / 1e6);
-    report.add(row.beside("its matrix", matrix / 1e6).ratio_guard(Bound::AtMost(1.3)))?;
+    report.add(row.beside("its matrix", matrix / 1e6).ratio_guard(Bound::AtMost(1.3)).target(Bound::AtMost(target)))?;
     cluster.passed();
     Ok(())
 }

@@ -315,9 +315,9 @@ impl RoundSpec {
         if value_type.is_number() { self.values_of(NUMBER_BYTES) } else { self }
     }
 
-    /// Encodes the round with a small hint, for clients that look up only a few keys. Their first lookup transfers about
-    /// a tenth as much, and a query takes the node up to about three times as long. Clients of Silhouette 0.3 cannot
-    /// read such a round.
+    /// Encodes the round with a small hint, for clients that look up only a few keys. In a million numbers, their first
+    /// lookup transfers a sixth as much, and a query takes the node up to about three times as long. Clients of
+    /// Silhouette 0.3 cannot read such a round.
     ///
     /// Needs a cluster of version 5 or later.
     #[must_use]

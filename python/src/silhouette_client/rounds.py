@@ -73,7 +73,7 @@ class RoundSpec:
     small_hint: bool = False
     """Whether to use a small hint, which suits clients that look up only a few keys.
 
-    A client's first lookup then transfers about a tenth as much data. This needs cluster version 5.
+    In a million numbers, a client's first lookup then transfers a sixth as much data. This needs cluster version 5.
     """
 
     plain: bool = False

@@ -13,7 +13,7 @@ const REPLACEMENTS: &[(&str, &str)] = &[
     ("the node's processor time for a check", "processor time"),
     ("failed or wrong lookups during two replacements", "failures during replacements"),
     ("the same round, plain", "a plain round of 4 workers with 250 pairs each"),
-    ("the leader is killed, until the next publication is durable", "failover after the leader is killed"),
+    ("the leader is killed, until the next publication is durable", "failover after the leader's process is killed"),
     ("lookups per second at four mirrors, each with a quarter of a core", "throughput of four mirrors"),
     ("readers that fail, of 60 at once with at least 9 s of work", "failures in a burst"),
     ("lookups completed per second while three times the best rate is offered", "throughput under overload"),

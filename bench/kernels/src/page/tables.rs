@@ -5,8 +5,9 @@ use anyhow::Result;
 use super::labels::shorten;
 use crate::{
     capacity,
-    report::{Row, grouped, two_digits},
-    rounds::Size,
+    report::{Goal, Row, grouped, two_digits},
+    rounds::{EXPECTED_LOOKUPS, Size},
+    tuning::{TUNINGS, Tuning, call_kilobytes},
 };
 
 fn table(titles: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
@@ -38,8 +39,7 @@ fn ours(row: &Row) -> String {
 
 /// The peer's name and figure, which is bold if it beats ours.
 fn peer(row: &Row) -> String {
-    let is_rate = row.unit.ends_with("/s");
-    let peer_wins = if is_rate { row.peer > row.ours } else { row.peer < row.ours };
+    let peer_wins = if row.is_rate() { row.peer > row.ours } else { row.peer < row.ours };
     let emphasis = if peer_wins { "**" } else { "" };
     let named = |name| format!("{name}: {emphasis}{}{emphasis}", with_unit(row.peer, &row.unit));
     row.beside.as_ref().map(named).unwrap_or_default()
@@ -67,15 +67,29 @@ pub(super) fn lists(rows: &[&Row]) -> String {
     table(&["list", "split into", "first check", "further check", "memory to serve"], rows.iter().filter_map(cells))
 }
 
-/// Each missed target. The results have all their digits, since two could hide a narrow miss.
-pub(super) fn missed_targets(rows: &[Row]) -> String {
-    let cells = |row: &Row| {
-        let target = row.target.as_ref().filter(|target| target.is_missed())?;
-        let ratio = row.ratio.zip(row.beside.as_ref()).map(|(ratio, peer)| format!(", or {ratio} x {peer}"));
-        let result = format!("{} {}{}", grouped(row.ours?), row.unit, ratio.unwrap_or_default());
-        Some(vec![shorten(&row.name), result, target.condition.clone()])
+/// A row's result and its target, if it has one. A ratio has three digits, since two could hide a narrow miss.
+fn beside_target(row: &Row) -> Option<Vec<String>> {
+    let condition = &row.target.as_ref()?.condition;
+    let compared = row.ratio.zip(row.beside.as_ref()).filter(|(_, peer)| condition.ends_with(*peer));
+    let (result, target) = match compared {
+        Some((ratio, peer)) => (format!("{}, or {ratio:.2} x {peer}", ours(row)), condition.clone()),
+        None => (ours(row), format!("{condition} {}", row.unit)),
     };
-    let missed: Vec<_> = rows.iter().filter_map(cells).collect();
+    Some(vec![shorten(&row.name), result, target])
+}
+
+fn is_missed(row: &Row) -> bool {
+    row.target.as_ref().is_some_and(Goal::is_missed)
+}
+
+pub(super) fn targets(rows: &[Row]) -> String {
+    let cells =
+        |row: &Row| Some([beside_target(row)?, vec![if is_missed(row) { "no" } else { "yes" }.to_owned()]].concat());
+    table(&["measure", "result", "target", "met"], rows.iter().filter_map(cells))
+}
+
+pub(super) fn missed_targets(rows: &[Row]) -> String {
+    let missed: Vec<_> = rows.iter().filter(|row| is_missed(row)).filter_map(beside_target).collect();
     if missed.is_empty() {
         return "No target was missed.\n".to_owned();
     }
@@ -189,16 +203,31 @@ fn rounded_count(count: f64) -> String {
 pub(super) fn capacities(rows: &[&Row]) -> Result<String> {
     let cells = |size: Size| {
         let plan = size.plan()?;
-        let seconds = rows.iter().find(|row| row.name == capacity::name(size)).and_then(|row| row.ours);
-        let lookup = plan.query_bytes() + plan.answer_bytes();
-        let bytes =
-            [plan.matrix_bytes() + plan.hint_bytes(), plan.hint_bytes() + lookup, lookup, plan.encoding_bytes()];
-        let described =
-            [grouped(size.pairs() as f64), format!("{} B", grouped(size.value_bytes.into())), with_unit(seconds, "s")];
-        Ok(described.into_iter().chain(bytes.map(|bytes| with_unit(Some(bytes as f64 / 1e3), "KB"))).collect())
+        let seconds = |work| rows.iter().find(|row| row.name == format!("{work} {size}")).map(|row| ours(row));
+        let kilobytes = |bytes: u64| bytes as f64 / 1e3;
+        let (hint, call) = (kilobytes(plan.hint_bytes()), call_kilobytes(&plan, EXPECTED_LOOKUPS.into()));
+        let sizes = [kilobytes(plan.matrix_bytes()) + hint, hint + call, call, kilobytes(plan.encoding_bytes())];
+        let mut cells = vec![grouped(size.pairs() as f64), format!("{} B", grouped(size.value_bytes.into()))];
+        cells.extend(["prepare", "decode"].map(|work| seconds(work).unwrap_or_default()));
+        cells.extend(sizes.map(|size| with_unit(Some(size), "KB")));
+        Ok(cells)
     };
-    let titles = ["pairs", "value", "encoding time", "memory when Ready", "first query", "further query", "download"];
+    let titles =
+        ["pairs", "value", "encoding", "decoding", "memory when Ready", "first call", "further call", "download"];
     Ok(table(&titles, capacity::SIZES.into_iter().map(cells).collect::<Result<Vec<_>>>()?.into_iter()))
+}
+
+/// A new client's traffic by the round's flags and the number of keys, which follows from the plan.
+pub(super) fn tunings() -> Result<String> {
+    let cells = |tuning: Tuning| {
+        let mut cells = vec![if tuning.flags.is_empty() { "none".to_owned() } else { format!("`{}`", tuning.flags) }];
+        for keys in [1, 10, 100, 1_000] {
+            cells.push(with_unit(Some(tuning.first_kilobytes(keys)?), "KB"));
+        }
+        Ok(cells)
+    };
+    let rows = TUNINGS.into_iter().map(cells).collect::<Result<Vec<_>>>()?;
+    Ok(table(&["flags of `round start`", "1 key", "10 keys", "100 keys", "1,000 keys"], rows.into_iter()))
 }
 
 #[cfg(test)]
@@ -217,7 +246,7 @@ mod tests {
     fn the_manual_names_exactly_the_missed_targets() {
         let row = |name, ours| Row::new("part", name, "ms", ours).beside("etcd", 10.0).ratio_target(Bound::AtMost(1.3));
         let text = missed_targets(&[row("fast", 12.0), row("slow", 13.06)]);
-        assert!(text.ends_with("---|\n| slow | 13.06 ms, or 1.306 x etcd | at most 1.3 x etcd |\n"), "{text}");
+        assert!(text.ends_with("---|\n| slow | 13 ms, or 1.31 x etcd | at most 1.3 x etcd |\n"), "{text}");
         assert_eq!(missed_targets(&[row("fast", 12.0)]), "No target was missed.\n");
     }
 }

@@ -66,7 +66,7 @@ pub(crate) struct Start {
     /// Result of looking up a key that nobody published
     #[arg(long, value_name = "WHAT", value_enum, default_value_t = AbsentKeys::Reported)]
     absent_keys: AbsentKeys,
-    /// For clients that look up few keys: a first lookup transfers about a tenth as much, and takes the node longer
+    /// For clients that look up few keys: in a large round, a first lookup transfers several times less, and takes the node longer
     #[arg(long)]
     small_hint: bool,
     /// For workers that download everything: much faster, but readers see all keys, and there are no private queries

@@ -1,0 +1,76 @@
+//! The traffic that the README and the guide give for some flags is what a real client needs with those flags.
+
+use std::{fs, path::Path};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use silhouette_harness::{SlowLink, cluster::Cluster, configuration::Configuration, control::Control};
+
+/// A figure has two digits, so 1.0 stands for up to 1.05.
+const ROUNDING: f64 = 0.05;
+
+/// The cells of the rows in a generated table, without its titles.
+fn rows(page: &str, table: &str) -> Result<Vec<Vec<String>>> {
+    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page))?;
+    let (_, table) = text.split_once(&format!("<!-- generated: {table} -->\n")).context("the table is missing")?;
+    let cells = |row: &str| row.trim_matches('|').split('|').map(|cell| cell.trim().to_owned()).collect();
+    Ok(table.lines().take_while(|line| line.starts_with('|')).skip(2).map(cells).collect())
+}
+
+/// Starts a round with the flags that a cell shows as code. Its bound decides the traffic, so a single pair is enough.
+async fn publish(control: &Control, round: &str, cell: &str) -> Result<()> {
+    let flags = cell.split('`').skip(1).step_by(2).flat_map(str::split_whitespace);
+    let start = ["round", "start", round, "--workers=1", "--max-pairs=1048576"];
+    control.run(&start.into_iter().chain(flags).collect::<Vec<_>>()).await?.succeeded()?;
+    control
+        .run_with_input(&["round", "publish", round, "--worker=w0", "--from=-"], "0\t12345678\n")
+        .await?
+        .succeeded()?;
+    control.run(&["round", "wait", round]).await?.succeeded()
+}
+
+/// Compares a figure with all bytes that a new client sends and receives for this many keys.
+async fn expect_traffic(cluster: &Cluster, round: &str, keys: u32, figure: &str) -> Result<()> {
+    let published = match figure.split_once(' ') {
+        Some((number, "KB")) => number.parse::<f64>()? * 1e3,
+        Some((number, "MB")) => number.parse::<f64>()? * 1e6,
+        _ => bail!("{figure:?} is not a number of bytes"),
+    };
+    let link = SlowLink::new(SlowLink::UNLIMITED);
+    let reader = Control::new(vec![link.to(cluster.node(0).addresses().client).await?]);
+    let input: String = (0..keys).map(|key| key.to_string() + "\n").collect();
+    let outcome = reader.run_with_input(&["round", "get", round, "--from=-", "--no-discovery"], &input).await?;
+    ensure!(outcome.stdout.contains("12345678"), "{outcome:?}");
+    let counted = (link.bytes_sent() + link.bytes_received()) as f64;
+    ensure!((counted / published - 1.0).abs() <= ROUNDING, "{keys} keys take {counted} bytes, not {figure}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_first_lookup_takes_the_traffic_that_the_readme_gives_for_its_flags() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let mut lookups = rows("README.md", "figures")?;
+    lookups.retain(|row| row[0].starts_with("traffic of a first private lookup"));
+    ensure!(lookups.len() == 2 && !lookups[0][0].contains('`'), "expected a default and a tuned round: {lookups:?}");
+    for (round, row) in ["default", "tuned"].into_iter().zip(lookups) {
+        publish(&cluster.control(), round, &row[0]).await?;
+        expect_traffic(&cluster, round, 1, &row[1]).await.context(row[0].clone())?;
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_flag_saves_the_traffic_that_the_guide_promises() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let tunings = rows("docs/guides/rounds.md", "tunings")?;
+    assert_eq!(tunings.len(), 4);
+    for (number, row) in tunings.iter().enumerate() {
+        let round = format!("tuning-{number}");
+        publish(&cluster.control(), &round, &row[0]).await?;
+        for (keys, figure) in [1, 10, 100, 1_000].into_iter().zip(&row[1..]) {
+            expect_traffic(&cluster, &round, keys, figure).await.context(row[0].clone())?;
+        }
+    }
+    cluster.passed();
+    Ok(())
+}

@@ -19,7 +19,6 @@ RANKED_LOWER = "---\nsearch: {boost: 0.5}\n---\n"
 BACKGROUND_PAGES = (
     "README.md",
     "internals/",
-    "operating/upgrading-older.md",
     "reference/glossary.md",
     "reference/hashed-lists.md",
     "reference/operator-events.md",
@@ -71,8 +70,6 @@ class Pages:
             fence = "```" + max(re.findall("`+", text), default="")
             return f"{heading}{fence}{source.suffix[1:]}\n{text}\n{fence}\n"
         page = dialect.translate(dialect.replace_links(text, partial(self._follow, source)))
-        if _has_moved(source):
-            return NOT_SEARCHED + page
         is_background = os.path.relpath(source, self._docs).startswith(("..", *BACKGROUND_PAGES))
         return RANKED_LOWER + page if is_background else page
 
@@ -106,17 +103,12 @@ class Pages:
         return quote(os.path.relpath(self._destination(target), self._destination(source).parent))
 
 
-def _has_moved(page: Path) -> bool:
-    """Whether the page only keeps an old address working."""
-    return page.read_text(encoding="utf-8").startswith("# Moved\n")
-
-
 def navigation(docs: Path) -> list[str | dict[str, list[str]]]:
     """Makes a section of each row of the table in README.md. A page stands where it is first linked without an anchor.
 
     The links of the last row are entrances: each is followed by the remaining pages that it links to.
     """
-    unlisted = {str(page.relative_to(docs)) for page in docs.rglob("*.md") if not _has_moved(page)} - {"README.md"}
+    unlisted = {str(page.relative_to(docs)) for page in docs.rglob("*.md")} - {"README.md"}
 
     def take_pages(text: str, folder: str = "") -> list[str]:
         addresses = (posixpath.normpath(posixpath.join(folder, address)) for address in dialect.links(text))

@@ -41,7 +41,7 @@ def test_a_link_must_lead_into_the_repository(tmp_path: Path, address: str) -> N
 
 def test_the_navigation_follows_the_readme_and_misses_no_page(tmp_path: Path) -> None:
     readme = "| topic | pages |\n|---|---|\n| Start | [a](a.md) |\n| Lists | [c](c.md) [a](a.md) [b](b.md) [c](c.md) |"
-    write(tmp_path, {"README.md": readme, "a.md": "", "b.md": "", "c.md": "", "old.md": "# Moved\n"})
+    write(tmp_path, {"README.md": readme, "a.md": "", "b.md": "", "c.md": ""})
     assert navigation(tmp_path) == ["README.md", {"Start": ["a.md"]}, {"Lists": ["c.md", "b.md"]}]
     with pytest.raises(PageError, match="needs a link to new"):
         navigation(write(tmp_path, {"new.md": ""}))

@@ -26,6 +26,7 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
         "make image",
         "it needs the reader's registry; make test-image runs the same scripts",
     ),
+    ("docs/operating/upgrading.md", "git worktree", "it takes half an hour, and `make bench-release` builds the same"),
     ("docs/guides/own-computation.md", "make programs", "it takes minutes, and `make python` builds the same"),
     (
         "docs/guides/own-computation.md",
@@ -48,7 +49,7 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
 /// `make test-hosting` runs the scripts of this page, which need a machine with systemd.
 const HOSTING_PAGE: &str = "docs/guides/hosting.md";
 
-/// The addresses below docs/ that the alerts, messages, help and charts of earlier releases name.
+/// The addresses below docs/ that the alerts, messages, help and charts of the last release name.
 const RELEASED_ADDRESSES: &str = include_str!("released-addresses.txt");
 
 #[test]
@@ -86,7 +87,7 @@ fn the_index_or_a_page_of_its_last_row_lists_every_page() {
     let mut listed = linked_files(&index);
     listed.extend(entrances.flat_map(|entrance| linked_files(&entrance.expect("it can be read"))));
     for page in Page::all().expect("the pages can be read") {
-        let is_exempt = page.name.ends_with("README.md") || page.text.starts_with("# Moved\n");
+        let is_exempt = page.name.ends_with("README.md");
         let path = page.path.canonicalize().expect("the page exists");
         assert!(is_exempt || listed.contains(&path), "the index has no link to {}", page.name);
     }

@@ -45,7 +45,7 @@ const HEADLINES: [(&str, &str, &str); 9] = [
         "a million pairs, tuned: the node's time for a lookup",
         "the node's time for a lookup, with those three flags",
     ),
-    (CAPACITY, "prepare 2^20 x 64 B", "encoding a million pairs, with room for the default of 64 bytes per value"),
+    (CAPACITY, "prepare 2^20 x 64 B", "encoding a million pairs, with values of 64 bytes (the default limit)"),
     (
         BUSY_CLUSTER,
         "default rounds: throughput",

@@ -120,7 +120,7 @@ const CDN_PER_GIGABYTE_RECEIVED: f64 = 0.02;
 const CDN_PER_MILLION_REQUESTS: f64 = 1.0;
 /// They are for the manifest, the hints and the query.
 const REQUESTS_OF_FIRST_LOOKUP: f64 = 3.0;
-/// A filter with this many bytes per key has about as few false positives as fingerprints of five bytes.
+/// A filter with this many bytes per key has fewer false positives than fingerprints of five bytes.
 const FILTER_BYTES_PER_KEY: f64 = 4.0;
 
 // The titles of the tables by the size of a list. Most are measures of rows, and `sizing` computes the others.

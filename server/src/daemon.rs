@@ -11,7 +11,7 @@ mod web;
 use std::{future::pending, io, net::SocketAddr, sync::Arc, time::Duration};
 
 pub use error::NodeError;
-use futures::future::LocalBoxFuture;
+use futures::future::BoxFuture;
 use health::HealthReports;
 use observe::{observe, observe_mirror};
 use silhouette_proto::v1::Addresses;
@@ -35,7 +35,7 @@ use crate::{
 ///
 /// The future is boxed, since the calling crate would otherwise compile all that it awaits a second time.
 #[inline(never)]
-pub fn run(settings: Settings) -> LocalBoxFuture<'static, Result<(), NodeError>> {
+pub fn run(settings: Settings) -> BoxFuture<'static, Result<(), NodeError>> {
     Box::pin(run_until_signal(settings))
 }
 

@@ -1,16 +1,15 @@
 //! The traffic that the README and the guide give for some flags is what a real client needs with those flags.
 
-use std::{fs, path::Path};
-
 use anyhow::{Context as _, Result, bail, ensure};
 use silhouette_harness::{SlowLink, cluster::Cluster, configuration::Configuration, control::Control};
+use silhouette_tests::documentation::page::Page;
 
 /// A figure has two digits, so 1.0 stands for up to 1.05.
 const ROUNDING: f64 = 0.05;
 
 /// The cells of the rows in a generated table, without its titles.
 fn rows(page: &str, table: &str) -> Result<Vec<Vec<String>>> {
-    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page))?;
+    let text = Page::named(page)?.text;
     let (_, table) = text.split_once(&format!("<!-- generated: {table} -->\n")).context("the table is missing")?;
     let cells = |row: &str| row.trim_matches('|').split('|').map(|cell| cell.trim().to_owned()).collect();
     Ok(table.lines().take_while(|line| line.starts_with('|')).skip(2).map(cells).collect())

@@ -284,7 +284,7 @@ impl Keys {
             match field.strip_prefix('"').and_then(|field| field.strip_suffix('"')) {
                 _ if takes_whole_lines => self.add(line, &content, text),
                 Some(quoted) => self.add(line, &quoted.replace("\"\"", "\""), text),
-                None if content.contains('\t') => {
+                None if kind == KeyKind::Url && content.contains('\t') => {
                     self.add_from_row(field, &Row::new(line, content.split('\t')), &log, text);
                 }
                 None => self.add(line, field, text),

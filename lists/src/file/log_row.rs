@@ -29,7 +29,7 @@ pub(super) struct LogLayout<'a> {
 impl<'a> LogLayout<'a> {
     /// `key` is the column of the keys, from 0.
     pub(super) fn of(table: &'a Table<'a>, key: usize) -> Self {
-        let titles = if table.has_titles() { table.first_row().cloned() } else { table.commented_titles() };
+        let titles = table.titles();
         let titled = |endings: &[&str]| {
             let is_named = |title: &String| endings.iter().any(|ending| title.trim().to_lowercase().ends_with(ending));
             titles.as_ref()?.fields.iter().position(is_named).filter(|index| *index != key)

@@ -234,9 +234,14 @@ impl<'a> Table<'a> {
         !first.fields.iter().any(|field| is_number(field)) && first.fields.iter().enumerate().any(stands_out)
     }
 
+    /// The row with the titles, which is the first one or a comment above it.
+    pub(super) fn titles(&self) -> Option<Row> {
+        if self.has_titles() { self.first_row().cloned() } else { self.commented_titles() }
+    }
+
     /// Names the columns, and says how to select one. It continues "this is".
     pub(super) fn describe(&self) -> String {
-        let titles = if self.has_titles() { self.first_row().cloned() } else { self.commented_titles() };
+        let titles = self.titles();
         let fields = titles.as_ref().or(self.first_row()).map_or(&[][..], |row| &row.fields);
         let shown: Vec<_> = fields.iter().take(SHOWN_COLUMNS).map(|field| excerpt(field.trim())).collect();
         let columns = if titles.is_some() { "with the columns" } else { "that begins with the fields" };

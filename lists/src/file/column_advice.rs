@@ -33,7 +33,15 @@ impl Table<'_> {
                 && self.keys_in(*index).filter(is_read).count() * 2 <= self.keys_in(*index).count()
         };
         let may_be_urls = best == 0 && !self.has_titles() && self.most(|row| self.may_be_one_url(row));
-        match (0..self.width).filter(is_overlooked).max_by_key(|index| *index == best)? {
+        let overlooked = (0..self.width).filter(is_overlooked).max_by_key(|index| *index == best)?;
+        if let Some(index) = self.column_of_wrapped_hosts() {
+            return Some(format!(
+                "column {} has hosts within quotes or other text, which cannot be looked up; write whole URLs to a file \
+                 first, for example with awk",
+                index + 1
+            ));
+        }
+        match overlooked {
             index if may_be_urls && (index == 0 || is_one_url) => Some(format!(
                 "this is either a table, or a list of URLs that contain {:?}; if each line is one URL, use --format tsv, and \
                  otherwise --column 1",

@@ -6,6 +6,7 @@
 use std::{cmp::Reverse, net::IpAddr};
 
 use super::{
+    key::page_of,
     line,
     log_row::{PLACEHOLDERS, has_other_path},
     row::{BLANKS, Row},
@@ -21,6 +22,8 @@ const LOG_ROWS_PER_KEY: usize = 5;
 const UNREGISTERED_DOMAINS: [&str; 8] = ["corp", "example", "home", "internal", "invalid", "lan", "local", "test"];
 /// Parts of the titles that columns of keys have.
 const KEY_TITLES: [&str; 7] = ["domain", "host", "indicator", "ioc", "query", "uri", "url"];
+/// What logs put around a host, as in `"a.example"`, `{a.example}` and `host=a.example`.
+const MARKS_AROUND_HOSTS: [char; 12] = ['"', '\'', '(', ')', '[', ']', '{', '}', '|', '=', ',', ';'];
 
 /// How well a column suits as that of the keys. The fields are compared in their order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -109,6 +112,31 @@ impl Table<'_> {
     pub(super) fn is_log_of_requests(&self) -> bool {
         let has_comments = self.most(|row| row.fields.iter().any(|field| line::is_comment(field)));
         self.kind.has_hosts() && self.is_log() && !has_comments && self.key_column().is_some_and(|index| index > 2)
+    }
+
+    /// A column whose hosts are wrapped in other text, if the best readable one seems to have only clients, referrers or the
+    /// name of the machine that wrote the log.
+    pub(super) fn column_of_wrapped_hosts(&self) -> Option<usize> {
+        let best = self.rank(self.best_column()?, self.commented_titles().as_ref())?;
+        let is_convincing = best.usual_host == HostClass::NameOrUrl
+            && (best.title == TitleClass::Key || best.title == TitleClass::Other && best.has_several_hosts);
+        if is_convincing || !self.kind.has_hosts() {
+            return None;
+        }
+        let is_name = |text| self.is_typical(text) && self.class_of(text, &self.host_of(text)) == HostClass::NameOrUrl;
+        (0..self.width).find(|index| {
+            let wrapped = self.fields_in(*index).filter(|field| !self.is_typical(field));
+            wrapped.filter(|field| field.split(MARKS_AROUND_HOSTS).any(is_name)).count() * 2
+                > self.fields_in(*index).count()
+        })
+    }
+
+    /// Whether a column has only the hosts of the URLs in another.
+    pub(super) fn has_only_hosts_of(&self, hosts: usize, urls: usize) -> bool {
+        let has_pages = |index| self.keys_in(index).any(|key| !page_of(key).is_empty());
+        let rows = self.fields_in(hosts).zip(self.fields_in(urls));
+        let alike = rows.filter(|(host, url)| self.is_typical(url) && self.host_of(host) == self.host_of(url));
+        !has_pages(hosts) && has_pages(urls) && alike.count() * 2 > self.keys_in(urls).count()
     }
 
     /// `None` if the column has no key.

@@ -48,6 +48,18 @@ pub enum FileError {
         /// The other fields, in quotes and separated by commas.
         others: String,
     },
+    /// The content is JSON with objects, which have the hosts and the paths of URLs in separate fields.
+    #[error(
+        "this JSON has objects, and the field \"{path}\" has only the paths of URLs; write whole URLs to a file first, such as \
+         with `jq -r '.. | objects | select(.[\"{host}\"]) | .[\"{host}\"] + .[\"{path}\"]' FILE >keys.txt` if the field \
+         \"{host}\" has the hosts, and append any query that has a field of its own"
+    )]
+    JsonUrlParts {
+        /// The field that most likely has the hosts.
+        host: String,
+        /// The field that has the paths.
+        path: String,
+    },
     /// The content begins as a JSON array, but is not one.
     #[error("line {line}: the JSON array is invalid or incomplete; check that the download succeeded")]
     BrokenJson {

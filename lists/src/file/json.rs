@@ -7,7 +7,7 @@ use super::{
     entries::Entries,
     error::FileError,
     finding::{Finding, Source},
-    key::is_key,
+    key::{is_key, page_of},
     line::is_number,
 };
 use crate::KeyKind;
@@ -15,41 +15,65 @@ use crate::KeyKind;
 /// How many different fields are considered.
 const MAX_FIELDS: usize = 100;
 
+/// A field of a document's objects, with how many of its values are of each sort.
+#[derive(Default)]
+struct Field {
+    name: String,
+    keys: usize,
+    /// The keys that name a page, and not only a host.
+    pages: usize,
+    paths: usize,
+}
+
 /// A refusal that names the fields that seem to have the keys, from the beginning of a document with objects.
-pub(super) fn key_fields(mut text: &str, kind: KeyKind) -> Option<FileError> {
-    let (mut field, mut counts) = (None, Vec::<(String, usize)>::new());
+pub(super) fn key_fields(text: &str, kind: KeyKind) -> Option<FileError> {
+    let fields = count_values(text, kind);
+    let most = fields.iter().map(|field| field.keys).max()?;
+    let is_plain =
+        |field: &&Field| field.name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
+    let with_keys = || fields.iter().filter(is_plain).filter(|field| field.keys > 1);
+    // Feeds put the key before the link to their own page about it, which is valid a little more often.
+    let common = || with_keys().filter(|field| field.keys * 5 >= most * 4);
+    // A browser's history has the URL of each page's icon first.
+    let urls = common().find(|field| kind == KeyKind::Url && field.name == "url");
+
+    let paths = fields.iter().filter(is_plain).find(|field| kind == KeyKind::Url && field.paths * 2 > most);
+    let hosts = || with_keys().filter(|field| field.pages == 0);
+    let is_titled = |field: &&Field| ["domain", "host", "name"].iter().any(|it| field.name.to_lowercase().contains(it));
+    if let (None, Some(paths), Some(hosts)) = (urls, paths, hosts().find(is_titled).or_else(|| hosts().next())) {
+        return Some(FileError::JsonUrlParts { host: hosts.name.clone(), path: paths.name.clone() });
+    }
+
+    let first = urls.or_else(|| common().next())?.name.clone();
+    let others = with_keys().filter(|field| field.name != first).map(|field| format!("\"{}\"", field.name));
+    let others = others.collect::<Vec<_>>().join(", ");
+    Some(if others.is_empty() { FileError::JsonField(first) } else { FileError::JsonFields { first, others } })
+}
+
+/// The fields in the order of their first appearance, although the first value of one may be invalid.
+fn count_values(mut text: &str, kind: KeyKind) -> Vec<Field> {
+    let (mut current, mut fields) = (None, Vec::<Field>::new());
     loop {
         text = &text[text.find('"').unwrap_or(text.len())..];
         let mut strings = Deserializer::from_str(text).into_iter::<String>();
-        let Some(Ok(string)) = strings.next() else { break };
+        let Some(Ok(string)) = strings.next() else { return fields };
         text = text[strings.byte_offset()..].trim_start();
         if text.starts_with(':') {
-            // In the order of the fields, although the first value of one may be invalid.
-            field = counts.iter().position(|(name, _)| *name == string).or_else(|| {
-                (counts.len() < MAX_FIELDS).then(|| {
-                    counts.push((string, 0));
-                    counts.len() - 1
+            current = fields.iter().position(|field| field.name == string).or_else(|| {
+                (fields.len() < MAX_FIELDS).then(|| {
+                    fields.push(Field { name: string, ..Field::default() });
+                    fields.len() - 1
                 })
             });
-        } else if let Some(index) = field
-            && kind != KeyKind::Text
-            && is_key(kind, &string)
-            && !is_number(&string)
-        {
-            counts[index].1 += 1;
+        } else if let Some(field) = current.map(|index| &mut fields[index]) {
+            if kind != KeyKind::Text && is_key(kind, &string) && !is_number(&string) {
+                field.keys += 1;
+                field.pages += usize::from(!page_of(&string).is_empty());
+            } else if string.starts_with('/') {
+                field.paths += 1;
+            }
         }
     }
-    // Feeds put the key before the link to their own page about it, which is valid a little more often.
-    let most = counts.iter().map(|(_, count)| *count).max()?;
-    let is_plain = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
-    counts.retain(|(name, count)| is_plain(name) && *count > 1);
-    let common = || counts.iter().enumerate().filter(|(_, (_, count))| count * 5 >= most * 4);
-    // A browser's history has the URL of each page's icon first.
-    let (index, _) =
-        common().find(|(_, (name, _))| kind == KeyKind::Url && name == "url").or_else(|| common().next())?;
-    let (first, _) = counts.remove(index);
-    let others = counts.iter().map(|(name, _)| format!("\"{name}\"")).collect::<Vec<_>>().join(", ");
-    Some(if others.is_empty() { FileError::JsonField(first) } else { FileError::JsonFields { first, others } })
 }
 
 /// Whether a text is a JSON array, and does not only begin with a bracket, as Adblock lists and some words do.

@@ -237,6 +237,35 @@ fn a_row_whose_url_is_unclear_is_invalid_and_its_neighbours_are_read() {
 }
 
 #[test]
+fn a_log_whose_hosts_are_wrapped_in_other_text_gets_no_advice_to_check_its_clients() {
+    for (row, column) in [
+        ("10.0.0.% - - [10:00] \"s%.example\" \"GET /a HTTP/1.1\" 200", 5),
+        ("10.0.0.% - - \"s%.example\" \"GET /a HTTP/1.1\" 200 \"https://r%.example/start\"", 4),
+        ("10.0.0.%:50000 [10:00] web 200 512 {s%.example|curl} \"GET /a HTTP/1.1\"", 6),
+        ("Jan 3 10:00:00 firewall.corp srcip=10.0.0.% hostname=\"s%.example\" url=\"/a\"", 6),
+    ] {
+        for kind in [KeyKind::Url, KeyKind::Domain] {
+            let advice = read_keys(table("", &[row]).as_bytes(), kind, LINES).expect(row).wrong_column.expect(row);
+            assert!(advice.starts_with(&format!("column {column} has hosts within")), "{row}: {advice}");
+        }
+    }
+    let search = table("", &["10:00 10.0.0.% GET s%.example /a site=b.example 200"]);
+    assert_eq!(read_log(&search, LINES).column.keys[0].1, "s1.example/a?site=b.example");
+}
+
+#[test]
+fn hosts_are_not_looked_up_in_place_of_the_urls_beside_them() {
+    let advice = |row, kind| {
+        let (text, host) = (table("host,page\n", &[row]), "host".parse().expect("it is a name"));
+        read_keys(text.as_bytes(), kind, KeyLayout::Column(&host)).expect(row).wrong_column
+    };
+    assert_eq!(advice("s%.example,https://s%.example/a", KeyKind::Url).as_deref().and_then(advised_column), Some("2"));
+    assert_eq!(advice("s%.example,https://s%.example/a", KeyKind::Domain), None);
+    assert_eq!(advice("s%.example,https://s%.example/", KeyKind::Url), None);
+    assert_eq!(advice("s%.example,https://feed.example/report/%", KeyKind::Url), None);
+}
+
+#[test]
 fn a_column_with_only_a_few_keys_is_not_overlooked() {
     let text = table("id,url\n", &["%,about:blank", "%,about:blank", "%,https://s%.example/"]);
     for layout in [CSV, KeyLayout::Column(&"id".parse().expect("it is a name"))] {

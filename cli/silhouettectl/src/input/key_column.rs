@@ -35,9 +35,10 @@ impl Source {
         let kind = kind.unwrap_or(KeyKind::Text);
         let mut found = match (read_keys(content, kind, key_layout), column) {
             // A browser's history or a log in JSON has no field `key`, but the table's refusal says how to extract its keys.
-            (Err(advice @ (FileError::JsonField(_) | FileError::JsonFields { .. })), None) => {
-                self.json_keys(content).ok().filter(KeysToFind::has_keys).ok_or_else(|| self.refusal(advice))?
-            }
+            (
+                Err(advice @ (FileError::JsonField(_) | FileError::JsonFields { .. } | FileError::JsonUrlParts { .. })),
+                None,
+            ) => self.json_keys(content).ok().filter(KeysToFind::has_keys).ok_or_else(|| self.refusal(advice))?,
             (Err(FileError::JsonColumn | FileError::JsonObjects), None) => self.json_keys(content)?,
             (_, None) if format == Some(Format::Jsonl) => self.json_keys(content)?,
             (file, _) => self.keys_of_table(file.map_err(|cause| self.refusal(cause))?, column),
@@ -167,6 +168,15 @@ mod tests {
         {
             let error = read(name, content.as_bytes(), None).unwrap_err().to_string();
             assert!(error.contains("if the field \"url\" has the keys"), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_log_in_json_is_refused_with_the_fields_that_make_its_urls() {
+        let request = r#"{"client": "10.0.0.1", "host": "a.example", "uri": "/a", "referrer": "https://b.example/b"}"#;
+        for (name, column) in [("a.log", None), ("a.jsonl", None), ("a.log", Some("host"))] {
+            let error = read(name, [request; 2].join("\n").as_bytes(), column).unwrap_err().to_string();
+            assert!(error.contains(r#".["host"] + .["uri"]"#), "{error}");
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{hint::black_box, time::Duration, time::Instant};
 
+use anyhow::Result;
 use nix::time::{ClockId, clock_gettime};
 
 /// Number of runs of slow work.
@@ -33,9 +34,10 @@ pub fn fastest_of<P, T>(runs: usize, mut prepare: impl FnMut() -> P, mut work: i
 }
 
 /// Measures two things in turns, so that a change in the machine's load affects both. Returns the least of each.
-pub fn in_turns<T>(turns: usize, both: &[T; 2], seconds: impl Fn(&T) -> f64) -> [f64; 2] {
-    let measurements = (0..turns).map(|_| both.each_ref().map(&seconds));
-    measurements.fold([f64::INFINITY; 2], |least, next| [least[0].min(next[0]), least[1].min(next[1])])
+pub fn in_turns<T>(turns: usize, both: &[T; 2], seconds: impl Fn(&T) -> Result<f64>) -> Result<[f64; 2]> {
+    (0..turns).try_fold([f64::INFINITY; 2], |least, _| {
+        Ok([least[0].min(seconds(&both[0])?), least[1].min(seconds(&both[1])?)])
+    })
 }
 
 /// The result of some work, and its duration in seconds.

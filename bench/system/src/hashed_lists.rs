@@ -103,7 +103,7 @@ async fn measure_growth(report: &mut Report) -> Result<()> {
         [("processor time", "s", Row::ratio_target), ("peak memory", "MiB", Row::ratio_guard)];
     for ((what, unit, set_goal), (many, few)) in measures.into_iter().zip(pairs) {
         let row = Row::new(DOMAINS, format!("the publisher's {what} for five million URLs"), unit, many);
-        report.add(set_goal(row.beside("a tenth of them", few), Bound::AtMost(12.0)))?;
+        report.add(set_goal(row.beside("that for 500,000", few), Bound::AtMost(12.0)))?;
     }
     Ok(())
 }

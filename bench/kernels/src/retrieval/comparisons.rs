@@ -90,7 +90,7 @@ fn beside_retrieval_alone(report: &mut Report) -> Result<()> {
 
     let both = [LocalRound::new(MILLION)?.database, array];
     let kilobytes = both.each_ref().map(|database| call_kilobytes(database.plan(), EXPECTED_LOOKUPS.into()));
-    let seconds = in_turns(FEW, &both, |database| answer_seconds(database, EXPECTED_LOOKUPS).unwrap_or(f64::NAN));
+    let seconds = in_turns(FEW, &both, |database| answer_seconds(database, EXPECTED_LOOKUPS))?;
     for (measure, unit, [ours, by_index], most) in
         [("traffic", "KB", kilobytes, 2.0), ("the node's time", "ms", seconds.map(|seconds| seconds * 1e3), 2.5)]
     {

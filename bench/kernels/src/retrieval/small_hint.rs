@@ -66,7 +66,7 @@ fn encoding(report: &mut Report) -> Result<()> {
     for plan in &plans {
         prepare(plan)?;
     }
-    let [small, full] = in_turns(FEW, &plans, |plan| fastest_alone(1, || prepare(plan)));
+    let [small, full] = in_turns(FEW, &plans, |plan| Ok(fastest_alone(1, || prepare(plan))))?;
     let row = Row::new(DETAILS, format!("prepare {MILLION} for queries, one thread"), "s", small);
     report.add(row.beside(FULL, full).ratio_target(Bound::AtMost(1.4)))
 }
@@ -80,7 +80,7 @@ fn lookup(report: &mut Report, size: Size, most: f64) -> Result<()> {
     });
     // Several answers in a row, so that a matrix that fits into the cache is read from there.
     let [small, full] =
-        in_turns(FEW, &[small?, full?], |(round, query)| fastest_alone(FEW, || round.database.answer(query)));
+        in_turns(FEW, &[small?, full?], |(round, query)| Ok(fastest_alone(FEW, || round.database.answer(query))))?;
     let row = Row::new(DETAILS, format!("answer a query in {size}"), "ms", small * 1e3);
     report.add(row.beside(FULL, full * 1e3).ratio_target(Bound::AtMost(most)))
 }

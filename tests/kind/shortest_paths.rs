@@ -13,10 +13,10 @@ use silhouette_tests::{
     kubernetes::TIME_LIMIT,
 };
 
-/// The guide's graph has the vertices below this one. A path continues from its last vertex, so that the run lasts much longer
-/// than the few seconds that it takes to notice it and delete a pod. A step can take less than a tenth of a second.
+/// The guide's graph has the vertices below this one, and needs only eight steps. A path leads away from the source, so that the
+/// run lasts much longer than the few seconds that it takes to notice it and delete a pod.
 const PATH_START: u32 = 1_000;
-const PATH_END: u32 = 1_400;
+const PATH_END: u32 = 1_200;
 
 fn commands_under(heading: &str) -> Result<String> {
     let blocks = Page::named("docs/guides/own-computation.md")?.blocks_under(heading)?;
@@ -51,7 +51,10 @@ async fn the_example_finds_every_distance_although_a_worker_and_the_leader_are_d
     terminal.follow(&["With kubectl"]).await?;
     terminal.run("kubectl config set-context --current --namespace graphs").await?;
     let mut graph = fs::read_to_string(root().join("graph/examples/friends.txt"))?;
-    graph.extend((PATH_START..PATH_END).map(|vertex| format!("{} {vertex}\n", vertex - 1)));
+    let path: Vec<_> = [0].into_iter().chain(PATH_START..PATH_END).collect();
+    graph.extend(path.windows(2).map(|edge| format!("{} {}\n", edge[0], edge[1])));
+    let expected = distances(&numbers(&graph));
+    assert_eq!(expected.get(&(PATH_END - 1)), Some(&(PATH_END - PATH_START)), "the search must follow the whole path");
     let file = sandbox.write("edges.txt", &graph)?;
     for heading in ["Build the image", "Give the workers access", "Run the Job"] {
         terminal.run(&commands_under(heading)?.replace("graph/examples/friends.txt", &file.to_string_lossy())).await?;
@@ -72,7 +75,7 @@ async fn the_example_finds_every_distance_although_a_worker_and_the_leader_are_d
     terminal.run(&commands_under("Get the results")?).await?;
     ensure!(log().await?.contains("continuing from step"), "the worker had finished before it was deleted");
     let found = BTreeMap::from_iter(numbers(&terminal.read("distances.tsv")?));
-    ensure!(found == distances(&numbers(&graph)), "the distances are wrong: {found:?}");
+    ensure!(found == expected, "the distances are wrong: {found:?}");
 
     let rounds = async || sandbox.kubectl(&["exec", "demo-0", "--", "silhouettectl", "round", "list", "-o=name"]).await;
     sandbox.wait("slc/demo", "condition=Ready").await?;

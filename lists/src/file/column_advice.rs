@@ -34,7 +34,7 @@ impl Table<'_> {
         };
         let may_be_urls = best == 0 && !self.has_titles() && self.most(|row| self.may_be_one_url(row));
         let overlooked = (0..self.width).filter(is_overlooked).max_by_key(|index| *index == best)?;
-        if let Some(index) = self.column_of_wrapped_hosts() {
+        if let Some(index) = self.column_of_wrapped_hosts(best) {
             return Some(format!(
                 "column {} has hosts within quotes or other text, which cannot be looked up; write whole URLs to a file \
                  first, for example with awk",

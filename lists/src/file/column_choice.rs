@@ -114,10 +114,10 @@ impl Table<'_> {
         self.kind.has_hosts() && self.is_log() && !has_comments && self.key_column().is_some_and(|index| index > 2)
     }
 
-    /// A column whose hosts are wrapped in other text, if the best readable one seems to have only clients, referrers or the
-    /// name of the machine that wrote the log.
-    pub(super) fn column_of_wrapped_hosts(&self) -> Option<usize> {
-        let best = self.rank(self.best_column()?, self.commented_titles().as_ref())?;
+    /// A column whose hosts are wrapped in other text, if the `best` column seems to have only clients, referrers or the name
+    /// of the machine that wrote the log.
+    pub(super) fn column_of_wrapped_hosts(&self, best: usize) -> Option<usize> {
+        let best = self.rank(best, self.commented_titles().as_ref())?;
         let is_convincing = best.usual_host == HostClass::NameOrUrl
             && (best.title == TitleClass::Key || best.title == TitleClass::Other && best.has_several_hosts);
         if is_convincing || !self.kind.has_hosts() {

@@ -184,11 +184,13 @@ impl Keys {
         }
         // A word such as "malware" is a valid host, so a column of labels would pass as unlisted. So would the hosts of listed pages.
         let has_no_keys = !self.file.column.keys.iter().any(|(_, key)| table.is_typical(key));
-        let lacks_pages = |other| {
-            table.kind == KeyKind::Url && self.rests_of_urls.is_empty() && table.has_only_hosts_of(selection.key, other)
-        };
-        let better = table.best_column().filter(|best| *best != selection.key && (has_no_keys || lacks_pages(*best)));
-        self.file.wrong_column = better.map(|index| table.suggest_column(index));
+        let may_lack_pages = table.kind == KeyKind::Url && self.rests_of_urls.is_empty();
+        if (has_no_keys || may_lack_pages)
+            && let Some(best) = table.best_column().filter(|best| *best != selection.key)
+            && (has_no_keys || table.has_only_hosts_of(selection.key, best))
+        {
+            self.file.wrong_column = Some(table.suggest_column(best));
+        }
         Ok(())
     }
 

@@ -334,7 +334,7 @@ impl RaftThread {
             self.replica.leader_heard = Some(now);
         }
         self.reads.expire(now);
-        self.replica.held_back.are_due = true;
+        self.tick_held_back();
         self.tick_leading(now);
         if self.replica.leadership_lost.is_some_and(|lost| now >= lost + self.settings.election_timeout()) {
             self.replica.leadership_lost = None;

@@ -127,6 +127,32 @@ fn silence(status: &RaftStatus, member: u64) -> Duration {
 }
 
 #[tokio::test]
+async fn a_report_is_held_back_for_as_long_as_a_client_waits() {
+    let nodes = three(settings()).await;
+    let (leader, network, followers) = (nodes[0].consensus(), &nodes[0].network, [MemberId(2), MemberId(3)]);
+    // Once this has been applied, so has the whole log.
+    leader.propose(Command::Tick).await.unwrap();
+    let before = leader.applied_index();
+    for follower in followers {
+        network.cut_off(follower);
+    }
+    let awaited = leader.submit(start(1)).await.unwrap();
+    let proposed = nodes[0].wait("to append the client's command", |status| status.last_index > before).await;
+    let report = leader.submit(Command::ReportDestroyed { uid: uid(2), member: MemberId(1) }).await.unwrap();
+
+    let some_ticks_later = silence(&proposed, 3) + settings().tick * 10;
+    let later = nodes[0].wait("for some ticks", |status| silence(status, 3) >= some_ticks_later).await;
+    assert_eq!(later.last_index, proposed.last_index, "the report's sync would delay the client");
+
+    for follower in followers {
+        network.reconnect(follower);
+    }
+    awaited.outcome().await.unwrap();
+    report.outcome().await.expect("a tick proposes the report, although no other command follows");
+    stop(nodes).await;
+}
+
+#[tokio::test]
 async fn a_member_is_replaced_only_after_the_silence_that_the_call_asks_for() {
     let mut nodes = three(settings()).await;
     let network = Arc::clone(&nodes[0].network);

@@ -28,12 +28,13 @@ const CHART: &str = "docs/pictures/performance.svg";
 const README: &str = "README.md";
 
 /// The rows of the README: their part and name, and their wording there.
-const HEADLINES: [(&str, &str, &str); 9] = [
+const HEADLINES: [(&str, &str, &str); 10] = [
     (
         PEERS,
         "a million pairs, default: traffic of a first lookup",
         "traffic of a first private lookup in a million pairs, by default",
     ),
+    (PEERS, "a million pairs, default: traffic of a further lookup", "traffic of each further lookup, by default"),
     (
         PEERS,
         "a million pairs, tuned: traffic of a first lookup",
@@ -45,7 +46,11 @@ const HEADLINES: [(&str, &str, &str); 9] = [
         "a million pairs, tuned: the node's time for a lookup",
         "the node's time for a lookup, with those three flags",
     ),
-    (CAPACITY, "prepare 2^20 x 64 B", "encoding a million pairs, with values of 64 bytes (the default limit)"),
+    (
+        CAPACITY,
+        "prepare 2^20 x 64 B",
+        "encoding alone, for a million pairs with values of 64 bytes (the default limit)",
+    ),
     (
         BUSY_CLUSTER,
         "default rounds: throughput",
@@ -77,9 +82,17 @@ const TARGETS: [(&str, &str, &str); 12] = [
     (CAPACITY, "decode 2^10 x 8 B", "decoding 1,024 pairs"),
     (CAPACITY, "decode 2^16 x 8 B", "decoding 65,536 pairs"),
     (CAPACITY, "decode 2^20 x 8 B", "decoding a million pairs"),
-    (DETAILS, "private queries in 1,048,576 pairs: throughput", "one node's throughput in a million pairs"),
+    (
+        DETAILS,
+        "private queries in 1,048,576 pairs: throughput",
+        "one node's throughput in a million pairs (a call has six queries)",
+    ),
     (BUSY_CLUSTER, "default rounds: throughput", "peak throughput of three nodes, in rounds of 1,000 pairs"),
-    (DETAILS, "memory of another Ready round of 2^20 x 8 B", "a node's memory for a Ready round of a million pairs"),
+    (
+        DETAILS,
+        "memory of another Ready round of 2^20 x 8 B",
+        "growth of a node's resident memory per Ready round of a million pairs",
+    ),
     (DETAILS, "a further call in 2^20 x 8 B: traffic", "traffic of a further call in a million pairs"),
     (DETAILS, "a further call in 2^20 x 8 B: the node's time", "the node's time for that call"),
 ];
@@ -136,11 +149,10 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     headlines.iter_mut().filter(|row| row.part == DOMAINS).for_each(|row| row.beside = None);
     fill(&root.join(README), &[("figures", tables::headlines(&headlines))])?;
 
-    let bar = |row: &Row| {
-        let cost = if row.is_rate() { row.ratio?.recip() } else { row.ratio? };
-        Some(Bar { name: labels::shorten(&row.name), peer: row.beside.clone()?, ratio: cost })
-    };
-    let bars: Vec<_> = [PEERS, ETCD, BUSY_CLUSTER].into_iter().flat_map(part).filter_map(bar).collect();
+    // The chart shows costs. A throughput among them would make a loss look like a win.
+    let costs = [PEERS, ETCD, BUSY_CLUSTER].into_iter().flat_map(part).filter(|row| !row.is_rate());
+    let bar = |row: &Row| Some(Bar { name: labels::shorten(&row.name), peer: row.beside.clone()?, ratio: row.ratio? });
+    let bars: Vec<_> = costs.filter_map(bar).collect();
     fs::write(root.join(CHART), ratios(&bars)).with_context(|| format!("cannot write {CHART}"))
 }
 

@@ -134,11 +134,16 @@ fn the_power_may_fail_before_any_sync_of_a_recovery() -> Result<()> {
             tokio::select! {
                 ended = command.wait() => {
                     ensure!(ended?.success() && syncs > MIN_SYNCS, "the recovery has failed, or has at most {syncs} syncs");
-                    break;
+                    // The command needs only a majority, so it can succeed while the last sync of another node hangs.
+                    if !countdown.cancel()? {
+                        break;
+                    }
                 }
-                ran_out = countdown.run_out() => ran_out?,
+                ran_out = countdown.run_out() => {
+                    ran_out?;
+                    command.kill().await?;
+                }
             }
-            command.kill().await?;
             cluster.cut_power()?;
             countdown.cancel()?;
             let finished = async {
@@ -151,7 +156,6 @@ fn the_power_may_fail_before_any_sync_of_a_recovery() -> Result<()> {
             };
             finished.await.with_context(|| format!("with a power cut after {syncs} syncs"))?;
         }
-        countdown.cancel()?;
         contents.check(&cluster).await?;
         cluster.passed();
         Ok(())

@@ -28,7 +28,7 @@ use silhouette_proto::v1::{
 };
 use status::read_status;
 pub use status::{
-    ChainLink, ChangeKind, Check, Degradation, Diagnostics, DiskSpace, LoggedChange, NodeStatus, Replication, TlsStatus,
+    ChainLink, ChangeKind, Check, CheckReason, Degradation, Diagnostics, DiskSpace, LoggedChange, NodeStatus, Replication, TlsStatus,
 };
 use tokio::time::{Instant, sleep};
 pub use upgrade::Upgrade;

@@ -98,7 +98,7 @@ mod simulation;
 
 pub use client::{Client, ClientBuilder};
 pub use cluster::{
-    Add, Addresses, ChainLink, ChangeKind, Check, Cluster, ClusterStep, Configuration, Create, Degradation,
+    Add, Addresses, ChainLink, ChangeKind, Check, CheckReason, Cluster, ClusterStep, Configuration, Create, Degradation,
     Diagnostics, DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus, Recovery,
     Replication, Term, TlsStatus, Upgrade,
 };

@@ -18,8 +18,28 @@ pub struct Check {
     pub name: String,
     /// Whether it passes.
     pub ok: bool,
-    /// The reason if it fails.
+    /// An explanation for people if it fails. Its wording may change.
     pub message: String,
+    /// Why it fails, if that calls for a particular remedy. Nodes of Silhouette 0.9 never give a reason.
+    pub reason: Option<CheckReason>,
+}
+
+/// Why a [`Check`] fails, for programs to branch on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum CheckReason {
+    /// Of `disk`: the disk has lost writes that it had synced.
+    LostWrites,
+    /// Of `disk`: the member has committed entries that its leader does not have. Its data is sound.
+    AheadOfLeader,
+    /// Of `disk`: the data directory is a copy, whose original runs at another address. Its data is sound.
+    CopyOfRunningMember,
+    /// Of `disk`: the data directory was moved, unmounted or replaced while the node ran.
+    DirectoryMoved,
+    /// Of `disk`: the node or its machine has too many open files.
+    TooManyOpenFiles,
+    /// Of `rounds-held`: the node has the files of a round, but cannot read them.
+    FilesUnreadable,
 }
 
 /// How far a member has replicated, as its leader sees it.
@@ -79,12 +99,11 @@ pub struct TlsStatus {
     pub authorities: Vec<String>,
     /// Why it cannot use the files that are in its directory now.
     pub problem: Option<String>,
-    /// Digest of its `access.yaml` and its revocation lists; `None` from Silhouette 0.2.
+    /// Digest of its `access.yaml` and its revocation lists, if it reports one.
     pub rules_digest: Option<String>,
     /// Number of replicated revocations that it has applied.
     pub revocations: u64,
-    /// The certificates that it presents, each followed by its intermediates and its authority; empty from
-    /// Silhouette 0.2.
+    /// The certificates that it presents, each followed by its intermediates and its authority.
     pub chain: Vec<ChainLink>,
     /// Some of the addresses that `plaintext_callers` counts.
     pub plaintext_addresses: Vec<String>,
@@ -118,9 +137,9 @@ pub struct NodeStatus {
     pub leader: Option<MemberId>,
     /// Its last log entry.
     pub last_index: LogIndex,
-    /// The term of that entry; 0 if the node is older than Silhouette 0.9.
+    /// The term of that entry.
     pub last_term: Term,
-    /// The first entry that is still in its log; 0 if the node is older than Silhouette 0.5.
+    /// The first entry that is still in its log.
     pub first_index: LogIndex,
     /// The last entry that it knows to be committed.
     pub commit_index: LogIndex,
@@ -140,6 +159,9 @@ pub struct NodeStatus {
     pub draining: bool,
     /// How far each member has replicated; empty unless it leads.
     pub replication: Vec<Replication>,
+    /// The members that keep it from raising the cluster's version, because they do not answer or run an old release; empty
+    /// unless it leads.
+    pub upgrade_blockers: Vec<MemberId>,
     /// Number of Ready rounds that less than a majority of the voters holds. Only the leader's number is reliable; that
     /// of other members may be outdated.
     pub rounds_at_risk: u32,
@@ -191,6 +213,7 @@ pub(super) fn read_status(status: v1::GetStatusResponse) -> Result<NodeStatus, E
         checks: status.checks.into_iter().map(read_check).collect(),
         draining: status.draining,
         replication: status.progress.iter().filter_map(read_replication).collect(),
+        upgrade_blockers: status.upgrade_blocker_ids.into_iter().filter_map(MemberId::new).collect(),
         rounds_at_risk: status.rounds_at_risk,
         lost_rounds: status.lost_round_ids,
         blocking_rounds: status.blocking_rounds,
@@ -227,7 +250,16 @@ fn read_tls(tls: v1::TlsStatus) -> TlsStatus {
 
 /// Reads a check off the wire.
 pub(super) fn read_check(check: v1::Check) -> Check {
-    Check { name: check.name, ok: check.ok, message: check.message }
+    let reason = match check.reason() {
+        v1::CheckReason::Unspecified => None,
+        v1::CheckReason::LostWrites => Some(CheckReason::LostWrites),
+        v1::CheckReason::AheadOfLeader => Some(CheckReason::AheadOfLeader),
+        v1::CheckReason::CopyOfRunningMember => Some(CheckReason::CopyOfRunningMember),
+        v1::CheckReason::DirectoryMoved => Some(CheckReason::DirectoryMoved),
+        v1::CheckReason::TooManyOpenFiles => Some(CheckReason::TooManyOpenFiles),
+        v1::CheckReason::FilesUnreadable => Some(CheckReason::FilesUnreadable),
+    };
+    Check { name: check.name, ok: check.ok, message: check.message, reason }
 }
 
 fn read_degradation(degradation: v1::Degradation) -> Degradation {
@@ -351,12 +383,19 @@ mod tests {
 
     #[test]
     fn a_node_whose_storage_is_not_open_reports_its_checks() {
-        let check = v1::Check { name: "voter".to_owned(), ok: false, message: "storage is not open yet".to_owned() };
+        let check = v1::Check { name: "voter".to_owned(), ..v1::Check::default() };
         let status = v1::GetStatusResponse { checks: vec![check], ..v1::GetStatusResponse::default() };
         let response = v1::GetDiagnosticsResponse { status: Some(status), ..v1::GetDiagnosticsResponse::default() };
         let diagnostics = Diagnostics::from_response(response).expect("it can be read");
         assert_eq!((diagnostics.status, diagnostics.configuration), (None, None));
         assert_eq!(diagnostics.checks[0].name, "voter");
+    }
+
+    #[test]
+    fn a_check_has_a_reason_only_if_this_version_knows_it() {
+        let read = |reason| read_check(v1::Check { reason, ..v1::Check::default() }).reason;
+        assert_eq!(read(v1::CheckReason::LostWrites.into()), Some(CheckReason::LostWrites));
+        assert_eq!([read(0), read(1_000)], [None, None]);
     }
 
     #[test]

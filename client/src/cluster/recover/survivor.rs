@@ -1,8 +1,8 @@
 //! Chooses the member to recover from, and refuses while the old cluster could still take writes.
 
-use silhouette_proto::{AHEAD_OF_LEADER, COPY_OF_RUNNING_MEMBER, RECOVERED_CLUSTER_PREFIX};
+use silhouette_proto::RECOVERED_CLUSTER_PREFIX;
 
-use crate::{Address, Cluster, Configuration, Error, Member, MemberState, NodeStatus, Reason, Round};
+use crate::{Address, Check, CheckReason, Cluster, Configuration, Error, Member, MemberState, NodeStatus, Reason, Round};
 
 /// An endpoint that has answered.
 #[derive(Debug)]
@@ -31,23 +31,24 @@ impl Node {
     }
 
     /// Why its member has stopped, if it has.
-    fn fault(&self) -> Option<&String> {
-        self.status.checks.iter().find(|check| check.name == "disk" && !check.ok).map(|check| &check.message)
+    fn fault(&self) -> Option<&Check> {
+        self.status.checks.iter().find(|check| check.name == "disk" && !check.ok)
     }
 
     pub(super) fn is_copy(&self) -> bool {
-        self.fault().is_some_and(|fault| fault.contains(COPY_OF_RUNNING_MEMBER))
+        self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::CopyOfRunningMember))
     }
 
     /// Whether it has stopped for good, although its data is sound.
     fn has_left(&self) -> bool {
-        self.is_copy() || self.fault().is_some_and(|fault| fault.contains(AHEAD_OF_LEADER))
+        self.is_copy() || self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::AheadOfLeader))
     }
 
     /// Why its data cannot be trusted, or it may not start again.
     fn defect(&self) -> Option<&String> {
         let NodeStatus { fence, storage_damage, .. } = &self.status;
-        self.fault().filter(|_| !self.has_left()).or(fence.as_ref()).or(storage_damage.as_ref())
+        let fault = self.fault().filter(|_| !self.has_left()).map(|fault| &fault.message);
+        fault.or(fence.as_ref()).or(storage_damage.as_ref())
     }
 }
 

@@ -1,6 +1,6 @@
 //! Errors of commands, their messages for users, and exit codes.
 
-use std::{io, path::PathBuf};
+use std::{io, path::PathBuf, time::Duration};
 
 use silhouette_client::{
     Error, Reason,
@@ -157,6 +157,28 @@ impl Failure {
             Self::InSource { cause, .. } => cause.is_permanent(),
             Self::InvalidPairs(_) | Self::TooLarge { .. } => true,
             _ => self.exit() == Exit::Usage,
+        }
+    }
+
+    /// The stable reason, if the failure has one.
+    pub(crate) fn reason(&self) -> Option<String> {
+        match self {
+            Self::Call(error) => Some(error.reason().to_owned()),
+            Self::TooLarge { reason, .. } => Some(reason.as_str().to_owned()),
+            Self::Spill(_) => Some(Reason::DiskFull.as_str().to_owned()),
+            Self::InvalidKey { .. } => Some(Reason::InvalidKey.as_str().to_owned()),
+            Self::Input(InputError::Download { cause, .. }) => cause.reason().map(str::to_owned),
+            Self::InSource { cause, .. } => cause.reason(),
+            _ => None,
+        }
+    }
+
+    /// The pause that a feed has asked for with `Retry-After`.
+    pub(crate) fn requested_pause(&self) -> Option<Duration> {
+        match self {
+            Self::Input(InputError::Download { cause, .. }) => cause.requested_pause(),
+            Self::InSource { cause, .. } => cause.requested_pause(),
+            _ => None,
         }
     }
 

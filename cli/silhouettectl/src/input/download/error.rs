@@ -71,6 +71,16 @@ impl DownloadError {
         }
     }
 
+    /// The stable reason for a job's report, if the failure has one.
+    pub(crate) fn reason(&self) -> Option<&'static str> {
+        matches!(self, Self::RetryAfter { .. } | Self::Status { status: StatusCode::TOO_MANY_REQUESTS, .. })
+            .then_some("FEED_RATE_LIMITED")
+    }
+
+    pub(crate) const fn requested_pause(&self) -> Option<Duration> {
+        if let Self::RetryAfter { pause, .. } = self { Some(*pause) } else { None }
+    }
+
     /// Whether another attempt soon would fail in the same way, or is unwelcome.
     pub(crate) fn is_permanent(&self) -> bool {
         match self {

@@ -3,7 +3,7 @@
 //! The types are the schema: [`definition()`] derives the `CustomResourceDefinition` from them, with CEL rules for
 //! constraints that a type cannot express. Strings, lists and maps are bounded, so that the API server can estimate the
 //! cost of the rules. Enums replace booleans, and objects replace single values, wherever more choices may be
-//! added later. Fields that are newer than version 0.1 have no default, so that a new definition changes no resource.
+//! added later. New fields get no default, so that a new definition changes no resource.
 
 #![expect(unreachable_pub, reason = "`KubeSchema` copies each type, visibility and all, into a function")]
 

@@ -157,7 +157,7 @@ mod tests {
     fn annotated(name: &str, value: &str) -> SilhouetteCluster {
         let spec = json!({
             "replicas": 5,
-            "image": { "name": "silhouette-server:0.1.0" },
+            "image": { "name": "silhouette-server:0.9.0" },
             "storage": { "size": "1Gi" },
             "tls": { "mode": "Disabled" },
         });

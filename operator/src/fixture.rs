@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use silhouette_proto::v1::CheckReason;
+
 use crate::{
     api::Plaintext,
     desired::Desired,
@@ -70,6 +72,7 @@ impl Demo {
             members: Vec::new(),
             rounds_at_risk: 0,
             limits: [].into(),
+            upgrade_blockers: Vec::new(),
         });
         for ordinal in 0..replicas {
             demo.add_member(ordinal, u64::from(ordinal) + 1, Role::Voter);
@@ -144,6 +147,7 @@ impl Demo {
             instance: instance.clone(),
             ordinal: Ordinal(ordinal),
             role,
+            foreign_address: None,
             replaces: None,
             active: true,
             silent: false,
@@ -167,7 +171,13 @@ impl Demo {
 
     /// Makes a member report that it is ahead of its leader, which has not noticed its silence yet.
     pub(crate) fn stop_ahead_of_leader(&mut self, ordinal: u32) {
-        self.replica(ordinal).health.disk_fault = Some(format!("this member {}", silhouette_proto::AHEAD_OF_LEADER));
+        self.stop(ordinal, CheckReason::AheadOfLeader);
+    }
+
+    /// Makes a member report that it has stopped because of its disk.
+    pub(crate) fn stop(&mut self, ordinal: u32, reason: CheckReason) {
+        let health = &mut self.replica(ordinal).health;
+        (health.disk_fault, health.disk_reason) = (Some("see the log".to_owned()), reason);
         self.pod(ordinal).ready = false;
     }
 
@@ -269,7 +279,6 @@ pub(crate) fn set(replicas: u32) -> SetSeen {
         claim_bytes: Some(VOLUME_BYTES),
         claim_class: None,
         is_claim_metadata_outdated: false,
-        is_of_first_release: false,
     }
 }
 

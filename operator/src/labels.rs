@@ -105,7 +105,7 @@ pub const INHERITED: &str = "silhouette.dev/inherited";
 /// it removes the mark.
 pub const RELEASED: &str = "silhouette.dev/released";
 
-/// On a StatefulSet: the version of the defaults that its pod template has.
+/// On a StatefulSet: always `3`. It tells the operator of 0.9, after a rollback, that the pod template has all its defaults.
 pub const POD_DEFAULTS: &str = "silhouette.dev/pod-defaults";
 
 /// On a list's `CronJob`: the revision of the entry for which the operator has started a Job. That Job has it too.
@@ -151,7 +151,7 @@ pub fn release(object: &mut Value) {
 }
 
 /// The image's tag, if it is a valid label value. An image that is named only by digest has no tag.
-pub(crate) fn version(image: &str) -> Option<&str> {
+fn version(image: &str) -> Option<&str> {
     let named = image.split_once('@').map_or(image, |(named, _)| named);
     // A colon before the last slash belongs to the registry's port.
     let (_, tag) = named.rsplit_once('/').unwrap_or(("", named)).1.split_once(':')?;
@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn the_version_is_the_tag_if_it_can_be_a_label() {
         let digest = "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
-        assert_eq!(version("silhouette:0.1.0"), Some("0.1.0"));
+        assert_eq!(version("silhouette:0.9.0"), Some("0.9.0"));
         assert_eq!(version("registry.example:5000/silhouette:v1"), Some("v1"));
         assert_eq!(version(&format!("registry.example/silhouette:v1@{digest}")), Some("v1"));
         assert_eq!(version("registry.example:5000/silhouette"), None);

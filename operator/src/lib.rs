@@ -24,6 +24,7 @@ pub mod execute;
 pub mod ids;
 pub mod labels;
 pub mod lease;
+mod migration;
 pub mod nodes;
 pub mod observe;
 pub mod observed;

@@ -397,15 +397,21 @@ impl NodeError {
             Self::Untrusted { cause, .. } => ("has no TLS connection with the operator", cause),
             _ => return None,
         };
-        let why =
-            why.rsplit_once(", and ").filter(|(_, end)| end.contains("clock says")).map_or(&**why, |(why, _)| why);
-        Some(format!("{what}: {why}"))
+        Some(format!("{what}: {}", without_second_time(why)))
     }
 
     /// Whether the connection should not be used again.
     fn ends_connection(&self) -> bool {
         matches!(self, Self::Silent { .. } | Self::Unclear { .. })
     }
+}
+
+/// A message that compares two times, up to the first. That one is a credential's, and the second is the current time.
+fn without_second_time(message: &str) -> &str {
+    let words = message.split([' ', ',', ';']);
+    let mut times = words.filter(|word| humantime::parse_rfc3339(word).is_ok());
+    let first = times.next().filter(|_| times.next().is_some());
+    first.and_then(|time| message.get(..message.find(time)? + time.len())).unwrap_or(message)
 }
 
 /// Why there was no connection, if that is what failed: the innermost cause.

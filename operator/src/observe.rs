@@ -20,7 +20,6 @@ mod replicas;
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-pub(crate) use drift::compare;
 use drift::{Drift, find_drift};
 use futures::future::join_all;
 use k8s_openapi::{api::core::v1::Pod, jiff::Timestamp};
@@ -28,7 +27,7 @@ use kube::ResourceExt as _;
 pub use members::SILENT_AFTER;
 use members::{is_of_pod, membership};
 use objects::{Objects, read_pods};
-pub(crate) use obstacles::{UNSCHEDULED, obstacle_of_pod};
+pub(crate) use obstacles::{obstacle_of_pod, unscheduled};
 use obstacles::{obstacles, one_line};
 pub use replicas::MAX_REPLICAS;
 pub(crate) use replicas::ordinal_of_pod;
@@ -119,6 +118,7 @@ fn observe(
         if let Some(answer) = members::answer(report) {
             let replica = by_ordinal.entry(*ordinal).or_default();
             (replica.answer, replica.health) = (answer, health::health(report));
+            replica.version = members::version(&report.identity);
         }
     }
     let mut observed = Observed {
@@ -130,12 +130,10 @@ fn observe(
         obstacles: BTreeMap::new(),
         lockouts: BTreeMap::new(),
         cluster: None,
-        foreign_addresses: members::foreign_addresses(subject.name, subject.namespace, reports),
         tls: TlsSeen::default(),
-        version: reports.values().find_map(|report| members::version(&report.identity)),
         rolling_elsewhere: None,
     };
-    observed.cluster = members::cluster_seen(subject.name, &observed, reports)?;
+    observed.cluster = members::cluster_seen(subject, &observed, reports)?;
     Ok(observed)
 }
 

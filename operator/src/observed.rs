@@ -8,6 +8,7 @@ mod certificates;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use certificates::{FilesSeen, Fingerprint, NodeTls, PodTls, SourceSeen, TlsSeen, Validity};
+use silhouette_proto::v1::CheckReason;
 
 use crate::{
     desired::Desired,
@@ -31,11 +32,7 @@ pub struct Observed {
     pub lockouts: BTreeMap<Ordinal, String>,
     /// The cluster as its leader sees it, or else as the node with the newest configuration sees it.
     pub cluster: Option<ClusterSeen>,
-    /// The peer addresses that the cluster has recorded for members, where they are not those of their pods.
-    pub foreign_addresses: BTreeMap<Ordinal, String>,
     pub tls: TlsSeen,
-    /// The Silhouette version of the first node that answers.
-    pub version: Option<String>,
     /// Another cluster that is rolling because of an upgrade of the operator.
     pub rolling_elsewhere: Option<String>,
 }
@@ -57,6 +54,11 @@ impl Observed {
     /// The answer of the node with this ordinal.
     pub fn answer(&self, ordinal: Ordinal) -> &Answer {
         self.replica(ordinal).map_or(&Answer::Silent, |replica| &replica.answer)
+    }
+
+    /// The Silhouette version of the first node that answers.
+    pub fn version(&self) -> Option<&str> {
+        self.replicas.values().find_map(|replica| replica.version.as_deref())
     }
 
     /// The clusters that nodes report to belong to.
@@ -104,8 +106,10 @@ pub struct ClusterSeen {
     pub members: Vec<MemberSeen>,
     /// The number of rounds that no quorum of voters holds.
     pub rounds_at_risk: u32,
-    /// The limits of rounds that can change, by name. Nodes of version 0.2 report none.
+    /// The limits of rounds that can change, by name.
     pub limits: BTreeMap<String, u64>,
+    /// The members that keep the leader from raising the cluster version.
+    pub upgrade_blockers: Vec<MemberId>,
 }
 
 /// A member. The leader reports its activity; without a leader, that information is not valid.
@@ -116,6 +120,9 @@ pub struct MemberSeen {
     /// The ordinal of the pod that the member runs in.
     pub ordinal: Ordinal,
     pub role: Role,
+    /// The peer address that the cluster has recorded, if it is not that of the member's pod, as after a restore of volumes
+    /// into another namespace.
+    pub foreign_address: Option<String>,
     /// The member that this one replaces.
     pub replaces: Option<MemberId>,
     /// Whether the leader has recently heard from the member.
@@ -189,6 +196,8 @@ pub struct Replica {
     pub answer: Answer,
     /// What the node reports about its own condition.
     pub health: NodeHealth,
+    /// The Silhouette version that the node reports.
+    pub version: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -295,6 +304,8 @@ pub struct NodeHealth {
     /// Why the node cannot write to its disk, if it cannot. Its data are still there, but it serves nothing until it
     /// can write again.
     pub disk_fault: Option<String>,
+    /// The kind of that fault, if the node names one.
+    pub disk_reason: CheckReason,
     /// Why the member is fenced, if it is. It votes and replicates, but serves nothing until it is replaced.
     pub fence: Option<String>,
     /// What else keeps the node from being Ready, such as `has not heard from a leader`.
@@ -309,12 +320,18 @@ impl NodeHealth {
     /// Whether the member has stopped because it has committed writes that its leader does not have. Its disk may be the
     /// only one with the newest data.
     pub fn is_ahead_of_leader(&self) -> bool {
-        self.disk_fault.as_ref().is_some_and(|fault| fault.contains(silhouette_proto::AHEAD_OF_LEADER))
+        self.disk_reason == CheckReason::AheadOfLeader
+    }
+
+    /// Whether the member is ahead of its leader, or has stopped without a reason that rules this out. Nodes of 0.9 name no
+    /// reasons.
+    pub fn may_be_ahead_of_leader(&self) -> bool {
+        self.is_ahead_of_leader() || (self.disk_fault.is_some() && self.disk_reason == CheckReason::Unspecified)
     }
 
     /// Whether the member has stopped because its volume is a copy, whose original runs elsewhere.
     pub fn is_copy(&self) -> bool {
-        self.disk_fault.as_ref().is_some_and(|fault| fault.contains(silhouette_proto::COPY_OF_RUNNING_MEMBER))
+        self.disk_reason == CheckReason::CopyOfRunningMember
     }
 }
 
@@ -388,8 +405,6 @@ pub struct SetSeen {
     pub claim_class: Option<String>,
     /// Whether the claims that it creates have other labels or annotations than the spec names.
     pub is_claim_metadata_outdated: bool,
-    /// Whether it is still as version 0.1 of the operator applied it.
-    pub is_of_first_release: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

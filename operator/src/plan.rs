@@ -7,6 +7,7 @@
 mod concerns;
 mod explanations;
 mod guards;
+mod releases;
 mod situation;
 mod step;
 

@@ -24,7 +24,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, 
 use kube::Resource as _;
 pub use lists::{ListObjects, entry_revision, list, list_revision, published_revision};
 pub use mirrors::MirrorObjects;
-pub use template::{PodDefaults, PodTemplateError, has_tls};
+pub use template::{PodTemplateError, has_tls};
 use thiserror::Error;
 
 pub use crate::labels::FIELD_MANAGER;

@@ -12,7 +12,7 @@ use stalled::stalled;
 
 use crate::{
     desired::Desired,
-    ids::Ordinal,
+    ids::{MemberId, Ordinal},
     observed::{Answer, ClusterSeen, MemberSeen, Observed},
     plan::{BlockerCode, Identity, Plan, Situation},
 };
@@ -196,10 +196,27 @@ fn reconciling(situation: &Situation<'_>, plan: &Plan) -> Option<Explanation> {
     if let Some(lockout) = situation.observed.lockout(situation.desired) {
         return Some((OPERATOR_REFUSED, lockout));
     }
+    if let Some(message) = upgrade_pending(situation) {
+        return Some(("UpgradePending", message));
+    }
     if let Some((step, blocker)) = plan.steps.iter().find_map(|step| Some((step, step.blocked_by.as_ref()?))) {
         return Some((blocker.code.as_str(), step.to_string()));
     }
     waited_for(situation)
+}
+
+/// The members that keep the leader from raising the cluster version, if there are any.
+fn upgrade_pending(situation: &Situation<'_>) -> Option<String> {
+    let cluster = situation.observed.led().filter(|cluster| !cluster.upgrade_blockers.is_empty())?;
+    let name = |id: &MemberId| match cluster.member(*id) {
+        Some(member) => format!("member {id} in {}", situation.desired.pod(member.ordinal)),
+        None => format!("member {id}"),
+    };
+    let names: Vec<_> = cluster.upgrade_blockers.iter().map(name).collect();
+    Some(format!(
+        "writes wait until the leader can raise the cluster version; start, update or replace {}",
+        names.join(" and ")
+    ))
 }
 
 /// What the cluster is still waiting for although no step is left.

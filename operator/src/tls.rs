@@ -23,7 +23,6 @@ mod issuer;
 mod keys;
 mod mirrors;
 mod objects;
-mod releases;
 mod request;
 mod rules;
 mod source;
@@ -34,7 +33,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-pub use credentials::{Bearer, Credentials, Outcome, Reply, Survey};
+pub use credentials::{Bearer, Credentials, Outcome, Survey};
 pub(crate) use hosts::shared_with_mirrors;
 pub use issuer::KeysUrl;
 pub use keys::KeySource;

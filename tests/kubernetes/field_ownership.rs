@@ -20,7 +20,7 @@ use silhouette_tests::kubernetes::{Namespace, Operator, until, until_gone, until
 pub(crate) fn resource(parts: &Value) -> String {
     let mut spec = json!({
         "replicas": 1,
-        "image": { "name": "silhouette-server:0.1.0" },
+        "image": { "name": "silhouette-server:0.9.0" },
         "storage": { "size": "1Gi" },
         "tls": { "mode": "Disabled" },
     });

@@ -18,7 +18,7 @@ kind: SilhouetteCluster
 metadata: {name: demo}
 spec:
   replicas: 3
-  image: {name: \"silhouette-server:0.1.0\"}
+  image: {name: \"silhouette-server:0.9.0\"}
   storage: {size: 1Gi}
   tls: {mode: Disabled}
 ";

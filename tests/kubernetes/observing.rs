@@ -32,7 +32,7 @@ use silhouette_operator::{
     observe::{ReadMode, observe_cluster},
     observed::{Child, Observed},
     plan::Action,
-    resources::{Children, PodDefaults},
+    resources::Children,
     telemetry::Metrics,
 };
 use silhouette_tests::kubernetes::{Namespace, TIME_LIMIT};
@@ -44,7 +44,7 @@ kind: SilhouetteCluster
 metadata: {name: demo}
 spec:
   replicas: 3
-  image: {name: \"silhouette-server:0.1.0\"}
+  image: {name: \"silhouette-server:0.9.0\"}
   storage: {size: 1024Mi}
   resources: {memory: 2048Mi}
   tls: {mode: Disabled}
@@ -175,42 +175,32 @@ async fn neither_a_fresh_apply_nor_additions_by_others_count_as_drift() -> Resul
     Ok(())
 }
 
-/// A StatefulSet of version 0.1 matches the spec, and keeps its pod template when it gets another size.
+/// A StatefulSet that was stored without some defaults gets them with one rollout.
 #[tokio::test]
-async fn pods_that_version_0_1_created_are_not_restarted() -> Result<()> {
+async fn a_set_without_the_defaults_is_applied_once() -> Result<()> {
     let fixture = Fixture::applied().await?;
-    let sets = fixture.namespace.api::<StatefulSet>();
-    let children = Children::of(&fixture.resource)?;
-    let first = children.stateful_set_like(&StatefulSet::default(), 3, PodDefaults::of(&StatefulSet::default()))?;
+    let mut stored = Children::of(&fixture.resource)?.stateful_set(3)?;
+    stored["metadata"]["annotations"] = json!({});
+    stored["spec"]["template"]["spec"]["containers"][0]["env"].as_array_mut().context("no variables")?.truncate(1);
     let operator = PatchParams::apply("silhouette-operator").force();
-    let before = sets.patch("demo", &operator, &Patch::Apply(&first)).await?;
-    let template = |set: &StatefulSet| set.spec.as_ref().map(|spec| spec.template.clone());
-    ensure!(before.annotations().is_empty(), "it is not as version 0.1 wrote it: {:?}", before.annotations());
-    let set = fixture.observe(ReadMode::Fresh).await?.set.context("a StatefulSet")?;
-    ensure!(!set.is_outdated, "all pods would restart");
-    // Its controller writes to it, too.
-    let mut seen = set.version;
-    while let Err(error) =
-        carry_out(&fixture.context, &fixture.resource, &Action::ApplySet { replicas: 5, seen: Some(seen) }).await
-    {
-        ensure!(error.outcome() == Outcome::Overtaken, "{error}");
-        seen = fixture.observe(ReadMode::Fresh).await?.set.context("a StatefulSet")?.version;
-    }
-    let after = sets.get("demo").await?;
-    ensure!(template(&after) == template(&before), "all pods would restart: {after:#?}");
-    ensure!(after.spec.and_then(|spec| spec.replicas) == Some(5), "it has not grown");
+    fixture.namespace.api::<StatefulSet>().patch("demo", &operator, &Patch::Apply(&stored)).await?;
+    let observe = async || fixture.observe(ReadMode::Fresh).await?.set.context("a StatefulSet");
+    ensure!(observe().await?.is_outdated, "it counts as current");
+    within(TIME_LIMIT, "the StatefulSet is applied", async || {
+        fixture.execute(&Action::ApplySet { replicas: 3, seen: Some(observe().await?.version) }).await
+    })
+    .await?;
+    ensure!(!observe().await?.is_outdated, "it would be applied again");
     fixture.namespace.passed();
     Ok(())
 }
 
 /// Inherited labels change the StatefulSet, but not its pod template.
 #[tokio::test]
-async fn inherited_labels_do_not_give_pods_of_version_0_1_newer_defaults() -> Result<()> {
+async fn inherited_labels_restart_no_pod() -> Result<()> {
     let mut fixture = Fixture::applied().await?;
     let sets = fixture.namespace.api::<StatefulSet>();
-    let none = StatefulSet::default();
-    let first = Children::of(&fixture.resource)?.stateful_set_like(&none, 3, PodDefaults::of(&none))?;
-    let before = sets.patch("demo", &PatchParams::apply("silhouette-operator").force(), &Patch::Apply(&first)).await?;
+    let before = sets.get("demo").await?;
     fixture.resource.spec.inherited_metadata = serde_json::from_value(json!({ "labels": { "team": "graphs" } }))?;
     within(TIME_LIMIT, "the StatefulSet is applied", async || {
         let seen = fixture.observe(ReadMode::Fresh).await?.set.context("a StatefulSet")?.version;

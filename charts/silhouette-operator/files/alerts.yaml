@@ -193,12 +193,11 @@ groups:
         annotations:
           summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} ends almost as many rounds per day as its memory allows
           runbook_url: MANUAL/operating/troubleshooting.md#rounds-are-refused-or-take-long-to-encode
-      # Nodes of version 0.2 lack the ratio; for them only the 20 days count.
       - alert: SilhouetteCertificateExpires
         expr: >-
           silhouette_tls_certificate_expiry_timestamp_seconds > 0
           and silhouette_tls_certificate_expiry_timestamp_seconds - time() < 20 * 86400
-          unless silhouette_tls_chain_remaining_ratio >= 0.2
+          and silhouette_tls_chain_remaining_ratio < 0.2
         labels:
           severity: warning
         annotations:

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_that_are_newer_than_the_first_release_have_no_default() {
+    fn new_fields_have_no_default() {
         let mut sections = spec().properties.expect("a spec has sections");
         for name in ["access", "hibernated", "inheritedMetadata", "network", "security", "tls"] {
             visit(sections.get_mut(name).expect("it is a section"), &mut |part| {

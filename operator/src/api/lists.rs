@@ -1,7 +1,5 @@
 //! The types of `spec.lists` and `status.lists`.
 
-use std::time::Duration;
-
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use kube::{KubeSchema, core::Rule};
 use schemars::JsonSchema;
@@ -49,24 +47,22 @@ pub struct ListEntry {
     ))]
     pub name: String,
     /// The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it. If the URL
-    /// contains an API key, omit this field and put the URL into the entry `url` of the Secret `secretName`. That needs
-    /// an image of version 0.6 or later.
+    /// contains an API key, omit this field and put the URL into the entry `url` of the Secret `secretName`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub url: Option<String>,
     /// Files to combine into one list. Use this field instead of `url`, `column` and `secretName`. If one source fails,
-    /// nothing is published. Several sources need an image of version 0.6 or later.
+    /// nothing is published.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 16), extend("x-kubernetes-list-type" = "atomic"))]
     pub sources: Vec<ListSource>,
     /// Files of exceptions, with lines like those of `allow`. If one of the files cannot be read, nothing is published.
-    /// This field needs an image of version 0.6 or later.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), extend("x-kubernetes-list-type" = "atomic"))]
     pub allowlists: Vec<Allowlist>,
     /// Exceptions that remove false positives from the list, each written like a line of an allowlist. A bare name
     /// exempts only itself, and `@@||name^` also exempts its subdomains. A change starts a Job at once. Anyone who can
-    /// read this resource or the Job's pod sees the exceptions. This field needs an image of version 0.6 or later.
+    /// read this resource or the Job's pod sees the exceptions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     // They reach the Job in an annotation, and those of a pod may have 256 KiB in all.
     #[schemars(length(max = 250), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
@@ -83,12 +79,11 @@ pub struct ListEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public: Option<bool>,
     /// `true` also lets anyone download a public list from the mirrors. You pay for that traffic. A change replaces the
-    /// mirrors one at a time. Mirrors of version 0.5 ignore it. Default: the public can only query.
+    /// mirrors one at a time. Default: the public can only query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_downloads: Option<bool>,
-    /// The kind of the keys: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. Setting it makes the list hashed. `Url`
-    /// and `Ip` need an image of version 0.6 or later. Default: the list is not hashed, and keys are compared byte for
-    /// byte.
+    /// The kind of the keys: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. Setting it makes the list hashed.
+    /// Default: the list is not hashed, and keys are compared byte for byte.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     // The schema of an optional enum would lose this description.
     #[schemars(with = "KeyKind")]
@@ -113,8 +108,7 @@ pub struct ListEntry {
     #[schemars(length(min = 1, max = 253))]
     pub signing_key_secret_name: Option<String>,
     /// The public key that readers have. Jobs refuse a signing key that does not match it, so update this field when
-    /// you rotate the key. This field needs an image of version 0.6 or later. Default: Jobs accept any key, and a
-    /// change causes a warning.
+    /// you rotate the key. Default: Jobs accept any key, and a change causes a warning.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub public_key: Option<String>,
@@ -148,19 +142,6 @@ impl ListEntry {
         }
         vec![ListSource { url: self.url.clone(), column: self.column.clone(), secret_name: self.secret_name.clone() }]
     }
-
-    /// The fields for which the Jobs pass arguments that `silhouettectl` of version 0.5 refuses.
-    pub(crate) fn fields_that_need_0_6(&self) -> Vec<&'static str> {
-        let fields = [
-            (self.keys == Some(KeyKind::Url), "keys: Url"),
-            (self.keys == Some(KeyKind::Ip), "keys: Ip"),
-            (self.sources.len() > 1, "several sources"),
-            (self.all_sources().iter().any(|source| source.url.is_none()), "a URL in a Secret"),
-            (!self.allowlists.is_empty(), "allowlists"),
-            (!self.allow.is_empty(), "allow"),
-        ];
-        fields.into_iter().filter_map(|(is_used, name)| is_used.then_some(name)).collect()
-    }
 }
 
 /// One of the files that make up a list.
@@ -172,8 +153,7 @@ impl ListEntry {
 )]
 pub struct ListSource {
     /// The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it. If the URL contains an
-    /// API key, omit this field and put the URL into the entry `url` of the Secret `secretName`. That needs an image of
-    /// version 0.6 or later.
+    /// API key, omit this field and put the URL into the entry `url` of the Secret `secretName`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub url: Option<String>,
@@ -247,7 +227,7 @@ impl KeyKind {
     }
 }
 
-/// The list in service, as the leader last described it, and what its Jobs have done. Nodes of version 0.5 describe no lists.
+/// The list in service, as the leader last described it, and what its Jobs have done.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Default, Clone, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ListStatus {
@@ -320,24 +300,30 @@ impl ListStatus {
 
 /// An attempt that did not publish a list.
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq)]
+#[serde(rename_all = "camelCase")]
 pub struct ListFailure {
     /// When it failed, or since when its pod has been waiting.
     #[schemars(schema_with = "timestamp")]
     pub time: Time,
-    /// The error of `silhouettectl`, or why the pod cannot run.
+    /// The error of `silhouettectl`, or why the pod cannot run. If it names a flag, set the entry's field of the same
+    /// meaning, or else add the flag to `args`.
     pub message: String,
+    /// The stable reason that the Job reported, such as `WRONG_SIGNER` or `FEED_RATE_LIMITED`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The pause that the source has asked for with `Retry-After`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause_seconds: Option<i64>,
 }
 
 impl ListFailure {
-    /// Whether the source has asked for fewer requests.
-    pub(crate) fn is_rate_limit(&self) -> bool {
-        ["429 Too Many Requests", "asks for a pause"].iter().any(|text| self.message.contains(text))
+    pub(crate) fn has_reason(&self, reason: &str) -> bool {
+        self.reason.as_deref() == Some(reason)
     }
 
-    /// The pause that the source has asked for with `Retry-After`.
-    pub(crate) fn requested_pause(&self) -> Option<Duration> {
-        let (_, rest) = self.message.split_once("asks for a pause of ")?;
-        humantime::parse_duration(rest.split(';').next()?).ok()
+    /// Whether the source has asked for fewer requests.
+    pub(crate) fn is_rate_limit(&self) -> bool {
+        self.has_reason("FEED_RATE_LIMITED")
     }
 }
 

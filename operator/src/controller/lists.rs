@@ -33,7 +33,7 @@ use crate::{
     context::Context,
     desired::Desired,
     ids::ClusterId,
-    labels,
+    labels, migration,
     observed::Observed,
     resources,
     status::lists::{is_outdated, needs_replacement},
@@ -42,15 +42,6 @@ use crate::{
 
 /// The reason of `Stalled` if no list can be published without manual action.
 const REFUSED: &str = "ListsRefused";
-
-/// The releases whose `silhouettectl` cannot download a list.
-const RELEASES_WITHOUT_DOWNLOADS: [&str; 4] = ["0.1.", "0.2.", "0.3.", "0.4."];
-
-/// The warning about a list with `publicKey` whose nodes, and therefore its Jobs, are too old to check it.
-const KEY_IGNORED: &str = "publicKey has no effect until the image has version 0.6 or later";
-
-/// The beginning of the warning about fields with which the Jobs of such nodes fail.
-const IMAGE_TOO_OLD: &str = "Jobs fail until the image has version 0.6 or later, because of";
 
 /// The state of a cluster's lists.
 #[derive(Debug)]
@@ -88,7 +79,7 @@ impl Lists {
             // An operator whose clusters have no lists needs no permissions for them.
             Err(error) if lists.is_empty() && error.needs_manual_action() => None,
             Err(error) => Some(problem(&error)),
-            Ok(()) => nodes.problem().filter(|_| !lists.is_empty()),
+            Ok(()) => None,
         };
         if is_due && problem.is_none() {
             self.0.lock().insert(key, (inputs, Instant::now()));
@@ -111,13 +102,6 @@ fn last_status(cluster: &SilhouetteCluster, list: &ListEntry) -> ListStatus {
     })
 }
 
-/// What an image of version 0.5 cannot do for this entry.
-fn warnings_for_0_5(entry: &ListEntry) -> impl Iterator<Item = String> {
-    let fields = entry.fields_that_need_0_6();
-    let failing = (!fields.is_empty()).then(|| format!("{IMAGE_TOO_OLD} {}", fields.join(", ")));
-    entry.public_key.is_some().then(|| KEY_IGNORED.to_owned()).into_iter().chain(failing)
-}
-
 fn problem(error: &Error) -> Problem {
     let needs_manual_action = error.needs_manual_action();
     let is_forbidden = matches!(error, Error::Api { source: kube::Error::Api(status), .. } if status.code == 403);
@@ -136,18 +120,12 @@ enum Nodes<'a> {
     Ready(&'a ClusterId),
     NotReady,
     Hibernated,
-    /// They run this version, so the image cannot download.
-    TooOld(&'a str),
 }
 
 impl<'a> Nodes<'a> {
     fn of(desired: &Desired, observed: &'a Observed) -> Self {
-        let is_old = |version: &&str| RELEASES_WITHOUT_DOWNLOADS.iter().any(|release| version.starts_with(release));
         if desired.hibernated {
             return Self::Hibernated;
-        }
-        if let Some(version) = observed.version.as_deref().filter(is_old) {
-            return Self::TooOld(version);
         }
         let tls = &observed.tls;
         let have_grants = tls.files.as_ref().is_some_and(|files| files.are_rules_current)
@@ -161,12 +139,6 @@ impl<'a> Nodes<'a> {
             Some(cluster) if desired.tls.is_none() || have_grants => Self::Ready(&cluster.id),
             _ => Self::NotReady,
         }
-    }
-
-    fn problem(self) -> Option<Problem> {
-        let Self::TooOld(version) = self else { return None };
-        let message = format!("lists need an image of version 0.5 or later, and the nodes run {version}");
-        Some(Problem { reason: REFUSED, message, needs_manual_action: true })
     }
 }
 
@@ -206,12 +178,8 @@ impl Pass<'_> {
             let obstacles = attempts.obstacles(self.context, now).await;
             attempts.update(status, obstacles);
             let list = answer.iter().flatten().find(|list| list.series == entry.name);
-            if answer.is_some() {
+            if let Some(list) = list {
                 in_service::describe(status, entry, list, &Time(now));
-                status.warnings.retain(|warning| warning != KEY_IGNORED && !warning.starts_with(IMAGE_TOO_OLD));
-                if list.is_none() {
-                    status.warnings.extend(warnings_for_0_5(entry));
-                }
             }
             let cron_job = cron_jobs.iter().find(|cron_job| cron_job.name_any() == status.cron_job);
             status.revision = self.revision(entry, status, cron_job);
@@ -262,10 +230,9 @@ impl Pass<'_> {
         let outdated = if status.revision.is_some() {
             status.revision.clone().filter(|_| is_outdated(entry, status))
         } else {
-            // Version 0.6 recorded none. Its list counts as current, unless the entry has changed since its last Job began.
             let cluster = ClusterId(self.cluster.status.as_ref()?.cluster_id.clone()?);
             let started = cron_job.and_then(Start::of).map(|start| start.revision);
-            started.filter(|started| *started != resources::list_revision(entry, &cluster))
+            migration::outdated_list_revision(entry, &cluster, started)
         };
         Some(outdated.unwrap_or_else(|| resources::entry_revision(entry)))
     }

@@ -30,7 +30,7 @@ use crate::{
     desired::Desired,
     ids::ResourceVersion,
     labels,
-    observe::{UNSCHEDULED, obstacle_of_pod},
+    observe::{obstacle_of_pod, unscheduled},
     observed::TlsSeen,
     resources::{self, MirrorObjects},
     tls::{Error, mirror_secret, shared_with_mirrors},
@@ -143,13 +143,13 @@ async fn stop(
     mirrors: Option<&MirrorsSection>,
     present: Option<&Deployment>,
 ) -> Result<(), Error> {
-    // First, since the Deployment owns a Service that version 0.4 created.
+    // First, since a stored Service may still belong to the Deployment, and would be deleted with it.
     let service = match mirrors {
         Some(mirrors) => apply_service(objects, mirrors).await,
         None => objects.delete_if_own::<Service>().await,
     };
     match service {
-        // The roles of version 0.4 do not allow the deletion. The mirrors must stop all the same.
+        // The mirrors must stop even if the change of their Service is refused.
         Err(error) if error.needs_manual_action() => tracing::warn!("the mirrors' Service stays as it is: {error}"),
         service => service?,
     }
@@ -229,11 +229,7 @@ async fn obstacle(objects: &Objects<'_>) -> Option<String> {
     for pod in &pods.items {
         if let Some(why) = obstacle_of_pod(client, cache, pod).await {
             let hint = "; mirrors ignore spec.scheduling, so place them with mirrors.podTemplate";
-            return Some(format!(
-                "pod {} {why}{}",
-                pod.name_any(),
-                if why.starts_with(UNSCHEDULED) { hint } else { "" }
-            ));
+            return Some(format!("pod {} {why}{}", pod.name_any(), if unscheduled(pod).is_some() { hint } else { "" }));
         }
     }
     None

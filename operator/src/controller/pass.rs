@@ -153,8 +153,7 @@ impl Controller {
             let unready = if needs_manual_action { Conditions::stalled_by } else { Conditions::reconciling_by };
             conditions = unready(conditions, reason, message);
         }
-        let view =
-            View { observed: &observed, plan: &plan, conditions: &conditions, version: observed.version.as_deref() };
+        let view = View { observed: &observed, plan: &plan, conditions: &conditions, version: observed.version() };
         let mut status = SilhouetteClusterStatus::of(cluster, &view, &now());
         status.rollout_cause = self.rollouts.cause(&full_name(cluster));
         status.mirrors = mirrors.count.map(|(ready, wanted)| format!("{ready}/{wanted}"));

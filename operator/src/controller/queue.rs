@@ -108,7 +108,7 @@ mod tests {
     /// A resource with this number of replicas, as the API server stores it.
     fn stored(name: &str, replicas: &Value) -> DeserializeGuard<SilhouetteCluster> {
         let spec = json!({
-            "replicas": replicas, "image": { "name": "silhouette:0.1.0" }, "storage": { "size": "1Gi" },
+            "replicas": replicas, "image": { "name": "silhouette:0.9.0" }, "storage": { "size": "1Gi" },
             "tls": { "mode": "Disabled" },
         });
         let metadata = json!({ "name": name, "namespace": "ns", "uid": name });

@@ -15,7 +15,7 @@ use k8s_openapi::{
 };
 use kube::{
     Api, Client, Resource, ResourceExt as _,
-    api::{ApiResource, DeleteParams, ListParams, Patch, PatchParams, Preconditions},
+    api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -25,10 +25,10 @@ use crate::{
     api::SilhouetteCluster,
     ids::{Ordinal, ResourceVersion, UNUSED_VERSION, Uid},
     labels,
-    observe::{MAX_REPLICAS, compare, ordinal_of_pod},
+    observe::{MAX_REPLICAS, ordinal_of_pod},
     observed::Child,
     ownership, resources,
-    resources::{Children, FIELD_MANAGER, MetadataPatch, PodDefaults, unused_config_maps},
+    resources::{Children, FIELD_MANAGER, MetadataPatch, unused_config_maps},
 };
 
 /// The objects of a resource.
@@ -90,31 +90,14 @@ impl<'a> Objects<'a> {
     pub(super) async fn apply_set(&self, replicas: u32, seen: Option<&ResourceVersion>) -> Result<(), Error> {
         let Some(seen) = seen else { return self.create::<StatefulSet>(self.children.stateful_set(replicas)?).await };
         let present: StatefulSet = self.read_unchanged(seen).await?;
-        let defaults = self.defaults(&present).await?;
-        self.replace(&present, self.children.stateful_set_like(&present, replicas, defaults)?).await
-    }
-
-    /// The defaults for the pod template of an existing StatefulSet: its own while nothing else in the template
-    /// changes, so that no pod restarts because of them.
-    async fn defaults(&self, present: &StatefulSet) -> Result<PodDefaults, Error> {
-        let own = PodDefaults::of(present);
-        if own == PodDefaults::LATEST {
-            return Ok(own);
-        }
-        let replicas = self.replicas(present)?;
-        let same = self.children.stateful_set_like(present, replicas, own)?;
-        let sets = Api::namespaced_with(self.client.clone(), self.namespace, &ApiResource::erase::<StatefulSet>(&()));
-        let compared = compare(&sets, &self.main, &same, "/spec/template").await;
-        let (_, differs) = compared.map_err(Error::of(describe::<StatefulSet>(&self.main)))?;
-        Ok(if differs { PodDefaults::LATEST } else { own })
+        self.replace(&present, self.children.stateful_set_like(&present, replicas)?).await
     }
 
     /// Marks the StatefulSet for scaling down, without changing its size. Mark and size are in one apply, so that no
     /// crash can separate them.
     pub(super) async fn release_replicas(&self, seen: &ResourceVersion) -> Result<(), Error> {
         let present: StatefulSet = self.read_unchanged(seen).await?;
-        let defaults = self.defaults(&present).await?;
-        let mut set = self.children.stateful_set_like(&present, self.replicas(&present)?, defaults)?;
+        let mut set = self.children.stateful_set_like(&present, self.replicas(&present)?)?;
         labels::release(&mut set);
         self.replace(&present, set).await
     }

@@ -87,10 +87,10 @@ fn only_refusals_of_the_caller_lock_the_operator_out() {
         let details = ErrorDetails::with_error_info("ANY", ERROR_DOMAIN, HashMap::new());
         NodeError::of("demo-1", &Status::with_error_details(code, message, details)).lockout()
     };
-    let expired = "the token expired at noon, and this node's clock says 2026-11-25T14:00:00Z";
+    let expired = "the token expired at 2026-11-25T12:00:00Z, and this node's clock says 2026-11-25T14:00:00Z";
     assert_eq!(
         lockout(Code::Unauthenticated, expired).as_deref(),
-        Some("refuses the operator: the token expired at noon")
+        Some("refuses the operator: the token expired at 2026-11-25T12:00:00Z")
     );
     assert_eq!(lockout(Code::PermissionDenied, "no, and no").as_deref(), Some("refuses the operator: no, and no"));
     assert_eq!(lockout(Code::Unavailable, "there is no leader"), None);

@@ -31,7 +31,7 @@ use crate::{
     labels,
     observed::Child,
     outcome::Outcome,
-    resources::{Children, FIELD_MANAGER, PodDefaults, unused_config_maps},
+    resources::{Children, FIELD_MANAGER, unused_config_maps},
 };
 
 /// The objects that differ from the spec.
@@ -66,7 +66,7 @@ pub(super) async fn find_drift(
     let set = async {
         let Some(set) = objects.set.as_deref() else { return false };
         // A StatefulSet that cannot be built counts as different; its step then reports the error.
-        let desired = children.stateful_set_like(set, objects::set_size(set), PodDefaults::of(set));
+        let desired = children.stateful_set_like(set, objects::set_size(set));
         let Ok(mut desired) = desired else { return true };
         keep_mark(set, &mut desired);
         let resource = ApiResource::erase::<StatefulSet>(&());
@@ -125,7 +125,7 @@ async fn is_outdated(
     }
     let objects: Api<DynamicObject> = Api::namespaced_with(context.client.clone(), subject.namespace, resource);
     let name = desired["metadata"]["name"].as_str().unwrap_or_default();
-    match compare(&objects, name, desired, "").await {
+    match compare(&objects, name, desired).await {
         Ok((version, is_outdated)) => {
             let entry = DriftEntry { version, desired: hash, is_outdated };
             context.drift_cache().remember(cluster, key, entry);
@@ -142,13 +142,11 @@ async fn is_outdated(
     }
 }
 
-/// Applies the object as a dry run. Returns the existing version, and whether the result differs from it in
-/// `part`, a JSON pointer.
-pub(crate) async fn compare(
+/// Applies the object as a dry run. Returns the existing version, and whether the result differs from it.
+async fn compare(
     objects: &Api<DynamicObject>,
     name: &str,
     desired: &Value,
-    part: &str,
 ) -> Result<(ResourceVersion, bool), kube::Error> {
     let live = objects.get(name).await?;
     let dry_run = PatchParams { dry_run: true, ..PatchParams::apply(FIELD_MANAGER).force() };
@@ -156,7 +154,7 @@ pub(crate) async fn compare(
     let version = ResourceVersion(live.metadata.resource_version.clone().unwrap_or_default());
     let [live, applied] = [live, applied].map(|object| serde_json::to_value(object).map(without_server_fields));
     let (live, applied) = (live.map_err(kube::Error::SerdeError)?, applied.map_err(kube::Error::SerdeError)?);
-    Ok((version, live.pointer(part) != applied.pointer(part)))
+    Ok((version, live != applied))
 }
 
 /// Removes fields that the API server and controllers write.

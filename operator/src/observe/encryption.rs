@@ -15,8 +15,8 @@ use crate::{
     ids::{Ordinal, Uid},
     nodes::{NodeError, NodeReport, PodAddress},
     observed::{Fingerprint, NodeTls, PodTls, TlsSeen},
-    resources::{SERVER_CONTAINER, has_tls},
-    tls::{CACHE_MAX_AGE, Credentials, Outcome, Reply},
+    resources::has_tls,
+    tls::{CACHE_MAX_AGE, Credentials, Outcome},
 };
 
 pub(super) fn is_secured(pod: &Pod) -> bool {
@@ -43,22 +43,18 @@ pub(super) async fn read(
 }
 
 /// Calls the node of a pod with these credentials.
-async fn reply(context: &Context, pod: &Pod, credentials: &Credentials) -> Reply {
-    let mut containers = pod.spec.iter().flat_map(|spec| &spec.containers);
-    let image = containers.find(|container| container.name == SERVER_CONTAINER).and_then(|server| server.image.clone());
+async fn reply(context: &Context, pod: &Pod, credentials: &Credentials) -> Outcome {
     let status = match address(pod) {
         Some(address) => Some(context.nodes.secured_node(&address, credentials).status().await),
         None => None,
     };
-    let outcome = match status {
-        Some(Ok(status)) => Outcome::Answered {
-            latest_cluster_version: status.identity.unwrap_or_default().latest_cluster_version,
-            certificate: Fingerprint::parse(&status.tls.unwrap_or_default().certificate),
-        },
+    match status {
+        Some(Ok(status)) => {
+            Outcome::Answered { certificate: Fingerprint::parse(&status.tls.unwrap_or_default().certificate) }
+        }
         Some(Err(NodeError::Refused { code: Code::Unauthenticated | Code::PermissionDenied, .. })) => Outcome::Refused,
         _ => Outcome::Silent,
-    };
-    Reply { image: image.unwrap_or_default(), outcome }
+    }
 }
 
 /// The address of a pod that may be running. That of one that has ended may belong to another pod by now.

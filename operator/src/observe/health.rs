@@ -1,6 +1,6 @@
 //! Interprets what a node reports about its own condition.
 
-use silhouette_proto::Reason;
+use silhouette_proto::{Reason, v1::Check};
 
 use crate::{nodes::NodeReport, observed::NodeHealth};
 
@@ -24,6 +24,7 @@ pub(super) fn health(report: &NodeReport) -> NodeHealth {
     let has_failed = report.refusal.as_deref() == Some(Reason::StorageFailed.as_str());
     NodeHealth {
         disk_fault: disk_fault.or_else(|| has_failed.then(|| "a write has failed".to_owned())),
+        disk_reason: failed("disk").map(Check::reason).unwrap_or_default(),
         fence: without_advice(&status.fence),
         unmet: TRANSIENT_CHECKS
             .iter()
@@ -45,7 +46,7 @@ fn truncated(original: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use silhouette_proto::v1::{Check, Degradation, GetStatusResponse, Identity};
+    use silhouette_proto::v1::{CheckReason, Degradation, GetStatusResponse, Identity};
 
     use super::*;
 
@@ -54,6 +55,7 @@ mod tests {
             name: (*name).to_owned(),
             ok: message.is_empty(),
             message: (*message).to_owned(),
+            ..Check::default()
         };
         let status = GetStatusResponse { checks: checks.iter().map(check).collect(), ..<_>::default() };
         NodeReport { identity: Identity::default(), status, configuration: None, refusal: None }
@@ -71,6 +73,19 @@ mod tests {
         let refused = |reason: Reason| NodeReport { refusal: Some(reason.to_string()), ..report(&[("disk", "")]) };
         assert_eq!(health(&refused(Reason::StorageFailed)).disk_fault.as_deref(), Some("a write has failed"));
         assert_eq!(health(&refused(Reason::NoLeader)).disk_fault, None);
+    }
+
+    #[test]
+    fn the_kind_of_a_disk_fault_comes_from_its_reason_and_an_unknown_kind_counts_as_the_worst() {
+        let kind = |reason: i32| {
+            let mut stopped = report(&[("disk", "is ahead of its leader")]);
+            stopped.status.checks[0].reason = reason;
+            let health = health(&stopped);
+            (health.is_ahead_of_leader(), health.may_be_ahead_of_leader(), health.is_copy())
+        };
+        assert_eq!(kind(CheckReason::AheadOfLeader.into()), (true, true, false));
+        assert_eq!(kind(CheckReason::CopyOfRunningMember.into()), (false, false, true));
+        assert_eq!([0, 999].map(kind), [(false, true, false); 2]);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::{
 
 use silhouette_proto::v1::{Addresses, Configuration, Identity, Member, MemberState, Progress};
 
-use super::{ObserveError, replicas};
+use super::{ObserveError, Subject, replicas};
 use crate::{
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal},
     nodes::NodeReport,
@@ -28,7 +28,7 @@ struct MemberView<'a> {
 /// The cluster as its leader sees it, or else as the node with the newest configuration sees it. If nodes of several
 /// clusters answer, the recorded cluster is used, or else the one with the most nodes.
 pub(super) fn cluster_seen(
-    name: &str,
+    subject: Subject<'_>,
     observed: &Observed,
     reports: &BTreeMap<Ordinal, NodeReport>,
 ) -> Result<Option<ClusterSeen>, ObserveError> {
@@ -39,7 +39,7 @@ pub(super) fn cluster_seen(
     let Some(view) = leader.or_else(|| views().max_by_key(|view| view.configuration.conf_index)) else {
         return Ok(None);
     };
-    match view.cluster_seen(name, leader.is_some()) {
+    match view.cluster_seen(subject, leader.is_some()) {
         // Members of another cluster may have unknown names. The conflict between the clusters is the error to report.
         Err(_) if has_several_clusters(observed) => Ok(None),
         seen => seen.map(Some),
@@ -76,8 +76,9 @@ impl<'a> MemberView<'a> {
             && status.term == configuration.term
     }
 
-    fn cluster_seen(&self, name: &str, has_leader: bool) -> Result<ClusterSeen, ObserveError> {
-        let members = self.configuration.members.iter().filter_map(|member| self.member_seen(name, member, has_leader));
+    fn cluster_seen(&self, subject: Subject<'_>, has_leader: bool) -> Result<ClusterSeen, ObserveError> {
+        let members =
+            self.configuration.members.iter().filter_map(|member| self.member_seen(subject, member, has_leader));
         Ok(ClusterSeen {
             id: self.cluster.clone(),
             index: ConfigurationIndex(self.configuration.conf_index),
@@ -86,12 +87,18 @@ impl<'a> MemberView<'a> {
             members: members.collect::<Result<_, _>>()?,
             rounds_at_risk: if has_leader { self.report.status.rounds_at_risk } else { 0 },
             limits: self.configuration.limits.iter().map(|limit| (limit.name.clone(), limit.value)).collect(),
+            upgrade_blockers: self.report.status.upgrade_blocker_ids.iter().copied().map(MemberId).collect(),
         })
     }
 
     /// The observed state of a member; `None` if it was removed, or if it only has a number and does not run in a pod
     /// of this cluster.
-    fn member_seen(&self, name: &str, member: &Member, has_leader: bool) -> Option<Result<MemberSeen, ObserveError>> {
+    fn member_seen(
+        &self,
+        subject: Subject<'_>,
+        member: &Member,
+        has_leader: bool,
+    ) -> Option<Result<MemberSeen, ObserveError>> {
         let role = match member.state() {
             MemberState::Joining => Role::Joining,
             MemberState::Learner => Role::Learner,
@@ -99,17 +106,19 @@ impl<'a> MemberView<'a> {
             MemberState::Removed | MemberState::Uninitialised | MemberState::Unspecified => return None,
         };
         let id = MemberId(member.member_id);
-        let Some(ordinal) = replicas::ordinal_of_pod(name, &member.name) else {
+        let Some(ordinal) = replicas::ordinal_of_pod(subject.name, &member.name) else {
             let without_pod = || ObserveError::MemberWithoutPod { member: id, name: member.name.clone() };
             return (role != Role::Joining).then(|| Err(without_pod()));
         };
         let is_self = has_leader && id == self.member;
         let progress = self.report.status.progress.iter().find(|progress| has_leader && progress.member_id == id.0);
+        let is_foreign = |addresses: &&Addresses| !is_address_of_pod(Some(*addresses), subject.namespace, &member.name);
         Some(Ok(MemberSeen {
             id,
             instance: InstanceId(member.instance_id.clone()),
             ordinal,
             role,
+            foreign_address: member.addresses.as_ref().filter(is_foreign).map(|addresses| addresses.peer.clone()),
             replaces: (member.replaces != 0).then_some(MemberId(member.replaces)),
             active: is_self || progress.is_some_and(|progress| progress.active),
             silent: progress.is_some_and(is_silent),
@@ -153,23 +162,6 @@ fn is_address_of_pod(addresses: Option<&Addresses>, namespace: &str, pod: &str) 
     // The parts are the pod's name, the headless Service's name, the namespace, and the cluster domain.
     let mut parts = host.into_iter().flat_map(|host| host.split('.'));
     parts.next() == Some(pod) && parts.nth(1) == Some(namespace)
-}
-
-/// The peer addresses of members that are not those of their pods, as after a restore of volumes into another namespace.
-pub(super) fn foreign_addresses(
-    name: &str,
-    namespace: &str,
-    reports: &BTreeMap<Ordinal, NodeReport>,
-) -> BTreeMap<Ordinal, String> {
-    let views = reports.values().filter_map(MemberView::of);
-    let latest = views.max_by_key(|view| (view.leads(), view.configuration.conf_index));
-    let members = latest.into_iter().flat_map(|view| &view.configuration.members);
-    let foreign = members.filter(|member| {
-        member.state() != MemberState::Joining && !is_address_of_pod(member.addresses.as_ref(), namespace, &member.name)
-    });
-    let with_ordinal =
-        |member: &Member| Some((replicas::ordinal_of_pod(name, &member.name)?, member.addresses.clone()?.peer));
-    foreign.filter_map(with_ordinal).collect()
 }
 
 /// The node's Silhouette version; `None` if it is too long, because it becomes part of the status.

@@ -30,7 +30,7 @@ use crate::{
     labels,
     observed::{BudgetSeen, Child, SetSeen},
     resources,
-    resources::{Children, PodDefaults},
+    resources::Children,
 };
 
 /// The existing objects of a cluster.
@@ -274,7 +274,6 @@ pub(super) fn set_seen(set: &StatefulSet, drift: &Drift) -> SetSeen {
         is_claim_metadata_outdated: drift.is_claim_metadata_outdated,
         claim_bytes: resources::claim_size(set).and_then(replicas::bytes),
         claim_class: resources::claim_class(set),
-        is_of_first_release: PodDefaults::of(set) == PodDefaults::First,
     }
 }
 

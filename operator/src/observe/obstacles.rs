@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{ContainerStatus, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{ContainerStatus, PersistentVolumeClaim, Pod, PodCondition};
 use kube::{Client, ResourceExt as _};
 
 use super::{Subject, objects::Objects, replicas};
@@ -17,9 +17,6 @@ use crate::{
 
 /// Maximum length of a text from Kubernetes or a node in the status, in bytes.
 const MAX_LENGTH: usize = 512;
-
-/// How the obstacle of a pod begins for which the scheduler finds no machine.
-pub(crate) const UNSCHEDULED: &str = "cannot be scheduled";
 
 /// Reasons of a container that waits for its image.
 const IMAGE_REASONS: [&str; 5] =
@@ -105,11 +102,10 @@ fn cause(pod: &Pod, claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
         return None;
     }
     let status = pod.status.as_ref()?;
-    if let Some(unscheduled) = replicas::condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False")
-    {
+    if let Some(unscheduled) = unscheduled(pod) {
         // The rest of the message is about preemption, and changes often.
         let why = unscheduled.message.as_deref().and_then(|message| message.split(". ").next());
-        let unscheduled = why.map(|why| format!("{UNSCHEDULED}: {}", one_line(why)));
+        let unscheduled = why.map(|why| format!("cannot be scheduled: {}", one_line(why)));
         return match claim.filter(|claim| replicas::is_pending(claim)) {
             Some(claim) => Some(unbound(claim, unscheduled)),
             None => unscheduled.map(Cause::Known),
@@ -118,6 +114,11 @@ fn cause(pod: &Pod, claim: Option<&PersistentVolumeClaim>) -> Option<Cause> {
     let containers = || status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
     let server = containers().filter(|container| container.name == SERVER_CONTAINER);
     server.chain(containers()).find_map(|container| container_cause(pod, container))
+}
+
+/// The condition of a pod for which the scheduler finds no machine.
+pub(crate) fn unscheduled(pod: &Pod) -> Option<&PodCondition> {
+    replicas::condition(pod, "PodScheduled").filter(|scheduled| scheduled.status == "False")
 }
 
 /// Why a container does not run.

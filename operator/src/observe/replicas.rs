@@ -15,7 +15,7 @@ use kube::ResourceExt as _;
 use crate::{
     api::ByteQuantity,
     ids::{ClusterId, MemberId, Ordinal, ResourceVersion, Revision, Uid},
-    labels,
+    labels, migration,
     observed::{ClaimSeen, Container, NodeSeen, PodSeen, VolumeSeen},
     resources,
     resources::{DATA_VOLUME, SERVER_CONTAINER},
@@ -131,8 +131,8 @@ pub(super) fn claim_of_set(claim: &PersistentVolumeClaim, set: Option<&StatefulS
     if let Some(set) = set.filter(|set| set.metadata.creation_timestamp <= claim.metadata.creation_timestamp) {
         (seen.volume.class, seen.volume.is_left_unbound) = (resources::claim_class(set), false);
     }
-    // Version 0.2 did not annotate its requests, but gave the StatefulSet the same size at once.
-    seen.volume.is_own_request |= seen.volume.requested == set.and_then(resources::claim_size).and_then(bytes);
+    seen.volume.is_own_request |=
+        migration::is_own_request(&seen.volume, set.and_then(resources::claim_size).and_then(bytes));
     seen
 }
 

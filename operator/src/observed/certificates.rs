@@ -40,7 +40,7 @@ pub struct TlsSeen {
     pub next_node_host: Option<String>,
     /// The digest of the access rules in `files`, as nodes report it.
     pub rules_digest: String,
-    /// The pods whose nodes report those rules. Nodes of version 0.2 report none.
+    /// The pods whose nodes report those rules.
     pub pods_with_rules: BTreeSet<Ordinal>,
     /// Why `source` is missing or out of date, as a sentence.
     pub problem: Option<String>,

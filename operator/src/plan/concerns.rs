@@ -121,7 +121,7 @@ fn is_given_up(situation: &Situation<'_>, member: Option<MemberId>) -> bool {
     member.is_some() && situation.desired.replace_member == member
 }
 
-/// Founds a cluster on the first node, if its disk is empty and no node belongs to a cluster.
+/// Founds a cluster on the first node, if its disk is empty, and no node belongs to a cluster or is too old.
 fn found(situation: &Situation<'_>) -> Vec<Step> {
     let first = Ordinal(0);
     let Some(instance) = situation.observed.answer(first).blank() else { return Vec::new() };
@@ -142,6 +142,9 @@ fn found(situation: &Situation<'_>) -> Vec<Step> {
         return release_or_delete(first, claim, "its disk is empty, and it was released".to_owned())
             .into_iter()
             .collect();
+    }
+    if situation.old_nodes().next().is_some() {
+        return Vec::new();
     }
     let action = Action::Bootstrap {
         ordinal: first,

@@ -86,18 +86,31 @@ impl Situation<'_> {
     }
 
     /// If the member at an ordinal has stopped because it is ahead of its leader: that, and the user's choices.
-    pub(super) fn ahead_of_leader(&self, ordinal: Ordinal) -> Option<String> {
+    fn ahead_of_leader(&self, ordinal: Ordinal) -> Option<String> {
         self.health(ordinal).filter(|health| health.is_ahead_of_leader())?;
-        let member = self.observed.answer(ordinal).member()?;
-        let give_up =
-            format!("to give up its newer writes, annotate the resource with silhouette.dev/replace-member={member}");
         Some(format!(
             "{} has stopped because it is ahead of its leader, as happens when volumes are restored from snapshots of \
              different moments, and its volume is kept; see \"Disks were restored from snapshots\" in the manual for how to \
              recover from one volume; {}",
             self.desired.pod(ordinal),
-            self.if_led(give_up)
+            self.how_to_give_up(ordinal)?
         ))
+    }
+
+    /// If the member at an ordinal has stopped, and may have writes that its leader lacks: that, and the user's choices.
+    pub(super) fn newer_writes(&self, ordinal: Ordinal) -> Option<String> {
+        let fault = self.health(ordinal).filter(|health| health.may_be_ahead_of_leader())?.disk_fault.as_ref()?;
+        let (name, give_up) = (self.desired.pod(ordinal), self.how_to_give_up(ordinal)?);
+        let otherwise =
+            || format!("{name} has stopped ({fault}), and may have writes that its leader lacks; {give_up}");
+        Some(self.ahead_of_leader(ordinal).unwrap_or_else(otherwise))
+    }
+
+    fn how_to_give_up(&self, ordinal: Ordinal) -> Option<String> {
+        let member = self.observed.answer(ordinal).member()?;
+        Some(self.if_led(format!(
+            "to give up its newer writes, annotate the resource with silhouette.dev/replace-member={member}"
+        )))
     }
 
     /// A remedy that replaces a member, which only a leader can do.

@@ -91,7 +91,7 @@ impl<'a> Situation<'a> {
 
     /// Whether a member is healthy and its data is correct. A fenced member only votes.
     pub(super) fn can_serve(&self, member: &MemberSeen) -> bool {
-        let has_stopped = self.health(member.ordinal).is_some_and(NodeHealth::is_ahead_of_leader);
+        let has_stopped = self.health(member.ordinal).is_some_and(NodeHealth::may_be_ahead_of_leader);
         self.is_healthy(member) && !self.is_fenced(member) && !has_stopped
     }
 
@@ -110,12 +110,10 @@ impl<'a> Situation<'a> {
         (cluster.voters().filter(counts).count() * 2 > cluster.voters().count()).then_some(lost)
     }
 
-    /// Whether a claim is of another `StorageClass` than the spec names. Version 0.1 accepted that, and an upgrade of
-    /// the operator alone must not replace any member.
+    /// Whether a claim is of another `StorageClass` than the spec names.
     pub(super) fn is_of_other_class(&self, claim: &ClaimSeen) -> bool {
         let wanted = &self.desired.storage_class;
-        let is_accepted = |set: &SetSeen| set.is_of_first_release && set.claim_class == *wanted;
-        wanted.is_some() && claim.volume.class != *wanted && !self.observed.set.as_ref().is_some_and(is_accepted)
+        wanted.is_some() && claim.volume.class != *wanted
     }
 
     /// Whether the healthy voter at this ordinal is to move to another `StorageClass`, which its next claim will have.
@@ -132,6 +130,9 @@ impl<'a> Situation<'a> {
     /// Why the cluster cannot spare the volume at this ordinal now; `None` if it can.
     pub(super) fn why_volume_is_needed(&self, ordinal: Ordinal) -> Option<String> {
         let Some(cluster) = self.led() else { return Some("no leader answers".to_owned()) };
+        if let Some((_, message)) = self.old_nodes().next() {
+            return Some(message);
+        }
         if self.desired.replicas == 1 {
             return Some("it has the only copy of the data; increase replicas to 3 first".to_owned());
         }

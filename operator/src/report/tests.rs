@@ -26,7 +26,7 @@ fn resource(status: &Value) -> SilhouetteCluster {
         "apiVersion": "silhouette.dev/v1alpha1", "kind": "SilhouetteCluster",
         "metadata": { "name": "demo", "namespace": "ns", "uid": "r1", "resourceVersion": "7" },
         "spec": {
-            "replicas": 3, "image": { "name": "silhouette:0.1.0" }, "storage": { "size": "1Gi" },
+            "replicas": 3, "image": { "name": "silhouette:0.9.0" }, "storage": { "size": "1Gi" },
             "tls": { "mode": "Disabled" },
         },
         "status": status,

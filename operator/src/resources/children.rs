@@ -14,14 +14,14 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
-    Inherited, MetadataPatch, PodDefaults, ResourcesError, Subject,
+    Inherited, MetadataPatch, PodTemplateError, ResourcesError, Subject,
     configuration::{config_map, configuration},
     services,
     services::network_policy,
     stateful_set::{ClaimMetadata, budget, service_account, stateful_set},
-    template::Templates,
+    template::{listen_on_ipv6, node_template},
 };
-use crate::{api::SilhouetteCluster, observed::Child, ownership};
+use crate::{api::SilhouetteCluster, labels, observed::Child, ownership};
 
 /// All objects of a resource, without the sizes, which steps decide.
 ///
@@ -33,8 +33,8 @@ pub struct Children {
     objects: BTreeMap<Child, Value>,
     /// The StatefulSet, without its size and the pods' template.
     stateful_set: Value,
-    /// The pod templates. If they are invalid, the other objects can still be applied.
-    templates: Templates,
+    /// The pod template. If it is invalid, the other objects can still be applied.
+    template: Result<Value, PodTemplateError>,
     /// The PodDisruptionBudget, for no pods.
     budget: Value,
     /// The name of the nodes' configuration.
@@ -64,7 +64,7 @@ impl Children {
         Ok(Self {
             objects,
             stateful_set: rendered(&stateful_set(subject))?,
-            templates: Templates::of(subject, &config_map)?,
+            template: node_template(subject, &config_map)?,
             budget: rendered(&budget(subject, 0))?,
             config_map,
             claims: ClaimMetadata {
@@ -81,8 +81,10 @@ impl Children {
     /// Lets nodes listen on IPv6, too, if the operator's own pod has an IPv6 address first.
     #[must_use]
     pub fn for_platform(mut self, operator: Option<IpAddr>) -> Self {
-        if operator.is_some_and(|address| address.is_ipv6()) {
-            self.templates.listen_on_ipv6();
+        if operator.is_some_and(|address| address.is_ipv6())
+            && let Ok(template) = &mut self.template
+        {
+            listen_on_ipv6(template);
         }
         self
     }
@@ -98,17 +100,15 @@ impl Children {
     /// If `spec.podTemplate` does not result in a valid template. Running pods are then left as they are, and other
     /// objects are still applied.
     pub fn stateful_set(&self, replicas: u32) -> Result<Value, ResourcesError> {
-        self.set_with(replicas, PodDefaults::LATEST)
+        let mut set = self.stateful_set.clone();
+        (set["spec"]["replicas"], set["spec"]["template"]) = (json!(replicas), self.template.clone()?);
+        set["metadata"]["annotations"][labels::POD_DEFAULTS] = json!("3");
+        Ok(set)
     }
 
-    /// The StatefulSet with this size and these defaults, in place of an existing one.
-    pub fn stateful_set_like(
-        &self,
-        present: &StatefulSet,
-        replicas: u32,
-        defaults: PodDefaults,
-    ) -> Result<Value, ResourcesError> {
-        let mut set = self.set_with(replicas, defaults)?;
+    /// The StatefulSet with this size, in place of an existing one.
+    pub fn stateful_set_like(&self, present: &StatefulSet, replicas: u32) -> Result<Value, ResourcesError> {
+        let mut set = self.stateful_set(replicas)?;
         // The template for claims is immutable: a change has to wait until the StatefulSet is recreated.
         if let Some(claim) = claim_template(present) {
             let template = &mut set["spec"]["volumeClaimTemplates"][0];
@@ -121,13 +121,6 @@ impl Children {
     pub fn is_claim_metadata_outdated(&self, present: &StatefulSet) -> bool {
         let wanted = &self.stateful_set["spec"]["volumeClaimTemplates"][0]["metadata"];
         claim_template(present).is_some_and(|claim| claim_metadata(claim) != *wanted)
-    }
-
-    fn set_with(&self, replicas: u32, defaults: PodDefaults) -> Result<Value, ResourcesError> {
-        let mut set = self.stateful_set.clone();
-        set["spec"]["replicas"] = json!(replicas);
-        self.templates.fill(&mut set, defaults)?;
-        Ok(set)
     }
 
     /// The PodDisruptionBudget for this many pods, and without the mark for lowering.

@@ -6,8 +6,7 @@ mod merge;
 mod mirror;
 mod shared;
 
-pub use defaults::PodDefaults;
-pub(super) use defaults::Templates;
+pub(super) use defaults::{listen_on_ipv6, node_template};
 use k8s_openapi::{
     api::core::v1::{
         Capabilities, ConfigMapVolumeSource, Container, ContainerPort, EnvVar, EnvVarSource, HTTPGetAction,

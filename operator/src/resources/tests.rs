@@ -4,10 +4,9 @@ mod golden;
 mod lists;
 mod rules;
 
-use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec};
 use serde_json::Value;
 
-use super::{Children, PodDefaults};
+use super::Children;
 use crate::{api::SilhouetteCluster, observed::Child};
 
 /// A resource with only the required fields.
@@ -38,12 +37,6 @@ fn children(cluster: &SilhouetteCluster) -> Children {
 
 fn set(children: &Children, replicas: u32) -> Value {
     children.stateful_set(replicas).expect("a template")
-}
-
-/// A StatefulSet with the defaults of the first release.
-fn first_release_set(cluster: &SilhouetteCluster) -> Value {
-    let present = StatefulSet { spec: Some(StatefulSetSpec::default()), ..StatefulSet::default() };
-    children(cluster).stateful_set_like(&present, 3, PodDefaults::of(&present)).expect("a template")
 }
 
 /// Every object of a resource, with the name of its snapshot.

@@ -4,6 +4,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{Condition, Time},
     jiff::Timestamp,
 };
+use silhouette_proto::Reason;
 
 use super::{Truth, of_resource::with_transition_time};
 use crate::{
@@ -159,9 +160,14 @@ fn remedy(cluster: &SilhouetteCluster, entry: &ListEntry, status: &ListStatus, f
         (Some(_), _) => "correct its entry, or what refuses it".to_owned(),
         _ if !is_fresh && cluster.desired().is_ok_and(|desired| desired.paused) => "resume the operator".to_owned(),
         _ if entry.suspend == Some(true) => return (!is_fresh).then(|| "remove suspend to publish it".to_owned()),
-        (_, Some(failure)) if failure.message.contains("WRONG_SIGNER") => format!(
+        (_, Some(failure)) if failure.has_reason(Reason::WrongSigner.as_str()) => format!(
             "put the right key into the Secret {secret} and {run}, or change publicKey once readers have the new key"
         ),
+        (_, Some(failure)) if failure.has_reason(Reason::ListTooShort.as_str()) => {
+            format!(
+                "if the source is complete, set minKeys to at most its number of keys; otherwise repair it and {run}"
+            )
+        }
         (_, Some(failure)) if failure.is_rate_limit() => "wait, or choose a schedule that the source allows".to_owned(),
         (_, Some(_)) if is_outdated(entry, status) => format!(
             "correct the resource, or repair the source or the Secret; the operator keeps trying, and to try now, {run}"
@@ -233,6 +239,20 @@ mod tests {
         );
         let never = condition(&none, &json!({ "lastPublishedTime": null }));
         assert_eq!(never, "False NeverPublished: a has not been published yet");
+    }
+
+    #[test]
+    fn the_remedy_follows_the_reason_of_a_failure() {
+        for (reason, remedy) in [
+            (Some("WRONG_SIGNER"), "put the right key"),
+            (Some("LIST_TOO_SHORT"), "set minKeys"),
+            (Some("FEED_RATE_LIMITED"), "choose a schedule"),
+            (None, "correct the resource"),
+        ] {
+            let failure = json!({ "time": "2026-11-25T02:30:00Z", "message": "[WRONG_SIGNER]", "reason": reason });
+            let condition = condition(&json!({}), &json!({ "lastFailure": failure }));
+            assert!(condition.contains(remedy), "{condition}");
+        }
     }
 
     #[test]

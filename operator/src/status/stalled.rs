@@ -2,7 +2,7 @@
 
 use super::Explanation;
 use crate::{
-    observed::{Answer, MemberSeen, Replica},
+    observed::{Answer, ClusterSeen, MemberSeen, Replica},
     plan::{BlockerCode, Identity, Plan, Situation},
 };
 
@@ -32,9 +32,22 @@ pub(super) fn stalled(situation: &Situation<'_>, plan: &Plan) -> Option<Explanat
                 .or_else(|| quorum_lost(situation))
                 .or_else(|| disks_failed(situation))
                 .or_else(last_disk)
+                .or_else(|| image_too_old(situation))
         }
-        Identity::Unknown => None,
+        Identity::Unknown => image_too_old(situation),
     }
+}
+
+/// Whether a node is too old, and no rollout is about to replace its pod. Tools that wait for a new image give up as soon as
+/// the cluster is stalled.
+fn image_too_old(situation: &Situation<'_>) -> Option<Explanation> {
+    let observed = situation.observed;
+    let set =
+        observed.set.as_ref().filter(|set| set.is_observed && !set.is_outdated && !situation.desired.hibernated)?;
+    let (_, message) = situation
+        .old_nodes()
+        .find(|(ordinal, _)| observed.pod(*ordinal).is_some_and(|pod| pod.revision == set.revision))?;
+    Some(("ImageTooOld", message))
 }
 
 /// Whether the volumes are those of a cluster at other addresses. Nodes stop by themselves only if they reach their originals.
@@ -43,9 +56,10 @@ fn copied_volumes(situation: &Situation<'_>) -> Option<Explanation> {
     let copy = observed.replicas.iter().find(|(_, replica)| replica.health.is_copy());
     let copy =
         copy.map(|(ordinal, _)| format!("the volume of {} is a copy of a running member's", desired.pod(*ordinal)));
-    let foreign = observed.foreign_addresses.first_key_value();
-    let foreign = foreign
-        .map(|(ordinal, address)| format!("the member of {} has the foreign address {address}", desired.pod(*ordinal)));
+    let foreign = observed.cluster.iter().flat_map(ClusterSeen::taking_part).find_map(|member| {
+        let address = member.foreign_address.as_ref()?;
+        Some(format!("the member of {} has the foreign address {address}", desired.pod(member.ordinal)))
+    });
     let message = format!(
         "{}, as after a restore into another namespace; to make a separate cluster, keep one restored volume, delete the other \
          claims with their pods, {}",

@@ -1,5 +1,7 @@
 //! Tests of the conditions for single observations.
 
+use silhouette_proto::v1::CheckReason;
+
 use super::{ConditionKind, Conditions, Truth};
 use crate::{
     fixture::{Demo, VOLUME_BYTES, fingerprint},
@@ -173,13 +175,24 @@ fn a_lost_quorum_of_disks_stalls() {
 #[test]
 fn a_copy_and_a_member_with_a_foreign_address_are_never_ready() {
     let (mut copied, mut mixed) = (Demo::settled(3), Demo::settled(3));
-    copied.replica(1).health.disk_fault = Some(format!("this node {}", silhouette_proto::COPY_OF_RUNNING_MEMBER));
-    mixed.observed.foreign_addresses.insert(Ordinal(1), "demo-1.demo-headless.original.svc:7602".to_owned());
+    copied.stop(1, CheckReason::CopyOfRunningMember);
+    mixed.member(2).foreign_address = Some("demo-1.demo-headless.original.svc:7602".to_owned());
     for demo in [copied, mixed] {
         let stalled = shown(&demo, ConditionKind::Stalled);
         assert!(stalled.starts_with("Stalled=True CopiedVolumes") && stalled.contains("of demo-1"), "{stalled}");
         assert!(!conditions_of(&demo).holds(ConditionKind::Ready));
     }
+}
+
+#[test]
+fn members_that_hold_up_the_cluster_version_are_named() {
+    let mut demo = Demo::settled(3);
+    demo.cluster().upgrade_blockers = vec![MemberId(2), MemberId(9)];
+    assert_eq!(
+        shown(&demo, ConditionKind::Ready),
+        "Ready=False UpgradePending: writes wait until the leader can raise the cluster version; start, update or replace \
+         member 2 in demo-1 and member 9"
+    );
 }
 
 #[test]

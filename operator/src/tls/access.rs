@@ -6,10 +6,7 @@ use kube::ResourceExt as _;
 use serde_json::{Value, json};
 use silhouette_tls::{Chain, Fingerprint, NamePattern, Policy, Revocation, Revocations, Role};
 
-use super::{
-    credentials::{Outcome, Reply},
-    releases::Releases,
-};
+use super::credentials::Outcome;
 use crate::{
     api::{AccessRule, SilhouetteCluster},
     resources::{self, ResourcesError},
@@ -18,16 +15,14 @@ use crate::{
 /// What a cluster's nodes have said about themselves.
 #[derive(Debug, Clone, Default)]
 pub(super) struct NodesSeen {
-    pub(super) releases: Releases,
     /// The certificates that they use.
     certificates: BTreeSet<Fingerprint>,
 }
 
 impl NodesSeen {
-    pub(super) fn learn(&mut self, replies: Vec<Reply>) {
-        self.releases.learn(&replies);
-        let certificates = replies.into_iter().filter_map(|reply| match reply.outcome {
-            Outcome::Answered { certificate, .. } => Some(certificate),
+    pub(super) fn learn(&mut self, replies: Vec<Outcome>) {
+        let certificates = replies.into_iter().filter_map(|reply| match reply {
+            Outcome::Answered { certificate } => Some(certificate),
             Outcome::Silent | Outcome::Refused => None,
         });
         self.certificates = certificates.collect();
@@ -37,10 +32,6 @@ impl NodesSeen {
 /// The nodes that are to get the entries.
 pub(super) struct Readers<'a> {
     pub(super) nodes: &'a NodesSeen,
-    /// Whether they read the entries that came after version 0.2.
-    pub(super) read_new_entries: bool,
-    /// Likewise, those that came with version 0.4.
-    pub(super) read_entries_of_0_4: bool,
     /// Their certificate, the hosts that make it that of a node, and the authorities that they trust.
     pub(super) chain: &'a Chain,
     pub(super) node_hosts: &'a BTreeSet<String>,
@@ -86,21 +77,10 @@ impl Access {
         readers: &Readers<'_>,
     ) -> Result<Self, ResourcesError> {
         let mut access = Self::default();
-        let (mut too_new, mut harmful) = (BTreeSet::new(), Vec::new());
+        let mut harmful = Vec::new();
         access.grants.push(json!({ "serviceAccount": operator, "role": Role::Operator }));
-        // Says whether the nodes may get something, and otherwise notes that it is withheld.
-        let mut needs = |what: &'static str, release: &'static str, is_read: bool| {
-            too_new.extend((!is_read).then_some((what, release)));
-            is_read
-        };
-        let Readers { read_new_entries, read_entries_of_0_4, .. } = *readers;
         let namespace = cluster.namespace().unwrap_or_default();
-        if cluster.spec.tls.clients.is_some() {
-            needs("tls.clients", "0.4", read_entries_of_0_4);
-        }
-        if let Some(mirrors) = &cluster.spec.mirrors_with_lists()
-            && needs("the grant for mirrors", "0.4", read_entries_of_0_4)
-        {
+        if let Some(mirrors) = &cluster.spec.mirrors_with_lists() {
             let account = format!("{namespace}/{}", resources::mirror(&cluster.name_any()));
             let (rounds, series) = (&mirrors.rounds, mirrors.all_series());
             access
@@ -108,24 +88,11 @@ impl Access {
                 .push(json!({ "serviceAccount": account, "role": Role::Mirror, "rounds": rounds, "series": series }));
         }
         for list in &cluster.spec.lists {
-            if needs("the grant for a list's Jobs", "0.4", read_entries_of_0_4) {
-                let account = format!("{namespace}/{}", resources::list(&cluster.name_any(), &list.name));
-                access
-                    .grants
-                    .push(json!({ "serviceAccount": account, "role": Role::Publisher, "series": [list.name] }));
-            }
+            let account = format!("{namespace}/{}", resources::list(&cluster.name_any(), &list.name));
+            access.grants.push(json!({ "serviceAccount": account, "role": Role::Publisher, "series": [list.name] }));
         }
         for rule in &cluster.spec.access {
-            if !rule.series.is_empty() && !needs("a rule with access[].series", "0.4", read_entries_of_0_4) {
-                continue;
-            }
-            let mut grant = grant(rule, &namespace);
-            if let Some(memory) = rule.memory.as_ref().filter(|_| needs("access[].memory", "0.3", read_new_entries)) {
-                grant["memory"] = memory.bytes()?.into();
-            }
-            if let Some(count) = rule.open_rounds.filter(|_| needs("access[].openRounds", "0.4", read_entries_of_0_4)) {
-                grant["openRounds"] = count.into();
-            }
+            let grant = grant(rule, &namespace)?;
             match Policy::check_grant(&grant) {
                 Ok(()) => access.grants.push(grant),
                 Err(problem) => {
@@ -140,24 +107,16 @@ impl Access {
                 Ok(entry) if readers.are_revoked_by(&entry) => harmful.push(format!(
                     "{entry} in tls.revoked is withheld until the nodes no longer use that certificate or CA; replace it"
                 )),
-                Ok(entry) if entry.is_read_by_0_2() || needs("NAME@TIME in tls.revoked", "0.3", read_new_entries) => {
-                    access.revoked.push(entry.to_string());
-                }
-                Ok(_) => {}
+                Ok(entry) => access.revoked.push(entry.to_string()),
             }
         }
         // One is enough for the status, which has to stay small.
         access.withheld.extend(harmful.into_iter().next());
-        access.withheld.extend(too_new.into_iter().map(|(what, release)| {
-            format!(
-                "{what} is withheld until every node runs version {release} or later, since older nodes cannot use it"
-            )
-        }));
         Ok(access)
     }
 }
 
-fn grant(rule: &AccessRule, namespace: &str) -> Value {
+fn grant(rule: &AccessRule, namespace: &str) -> Result<Value, ResourcesError> {
     let namespace = rule.service_account.namespace.as_deref().unwrap_or(namespace);
     let mut grant = json!({
         "serviceAccount": format!("{namespace}/{}", rule.service_account.name),
@@ -172,7 +131,13 @@ fn grant(rule: &AccessRule, namespace: &str) -> Value {
     if !rule.series.is_empty() {
         grant["series"] = json!(rule.series);
     }
-    grant
+    if let Some(memory) = &rule.memory {
+        grant["memory"] = memory.bytes()?.into();
+    }
+    if let Some(count) = rule.open_rounds {
+        grant["openRounds"] = count.into();
+    }
+    Ok(grant)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use super::{
     access::NodesSeen,
     bundle::{AUTHORITIES, Bundle, CERTIFICATE, KEY, read_authorities, text},
     credentials::{SIGNING_KEY, signing_key},
-    files::{Files, reads_new_entries},
+    files::Files,
     objects::{Objects, apply, metadata, secret, signing_key_secret},
     request,
     rules::Rules,
@@ -97,14 +97,13 @@ impl Security {
         nodes: &NodesSeen,
         accepts_plaintext: bool,
     ) -> Result<Files, Error> {
-        let reads_new_entries = reads_new_entries(subject, nodes, None);
-        let mut bundle = source(subject, objects, None, reads_new_entries).await?.issue(subject)?;
+        let mut bundle = source(subject, objects, None).await?.issue(subject)?;
         // Nodes that run may still use an older certificate.
         let published = objects.trust.as_ref().and_then(|map| map.data.as_ref()?.get(AUTHORITIES));
         bundle.trust(published.and_then(|pem| read_authorities(pem).ok()).unwrap_or_default());
         let rules = self.with_keys(subject, objects, Rules::new(&subject.cluster_name()?, accepts_plaintext)).await?;
         let files = Files { bundle, rules, for_clients: None };
-        Ok(self.files_of_spec(subject, &files, nodes, reads_new_entries).await?.0)
+        Ok(self.files_of_spec(subject, &files, nodes).await?.0)
     }
 
     async fn next_files(
@@ -115,16 +114,15 @@ impl Security {
         mut files: Files,
         change: &TlsChange,
     ) -> Result<Files, Error> {
-        let reads_new_entries = reads_new_entries(subject, nodes, Some(&files));
         let bundle = &mut files.bundle;
         match change {
             TlsChange::Trust => {
-                let next = source(subject, objects, Some(bundle), reads_new_entries).await?;
+                let next = source(subject, objects, Some(bundle)).await?;
                 bundle.trust(next.authorities()?);
                 bundle.node_hosts.extend(next.node_host());
             }
             TlsChange::Issue { issuer, host } => {
-                let next = source(subject, objects, Some(bundle), reads_new_entries).await?;
+                let next = source(subject, objects, Some(bundle)).await?;
                 if next.issuer(&subject.cluster_name()?)? != *issuer || next.node_host() != *host {
                     return Err(files_changed(subject));
                 }
@@ -136,7 +134,7 @@ impl Security {
                 bundle.node_hosts = bundle.node_host_among(&bundle.node_hosts).into_iter().collect();
             }
             TlsChange::ApplyRules => {
-                (files, _) = self.files_of_spec(subject, &files, nodes, reads_new_entries).await?;
+                (files, _) = self.files_of_spec(subject, &files, nodes).await?;
             }
             TlsChange::RefreshKeys => files.rules = self.with_keys(subject, objects, files.rules).await?,
             TlsChange::SetPlaintext { accepted } => files.rules = files.rules.with_plaintext(*accepted),
@@ -164,13 +162,8 @@ fn files_changed(subject: &Subject<'_>) -> Error {
 }
 
 /// Who issues the next certificate. An issuer existed when the step was planned.
-async fn source(
-    subject: &Subject<'_>,
-    objects: &Objects,
-    present: Option<&Bundle>,
-    reads_new_entries: bool,
-) -> Result<Source, Error> {
-    let source = Source::read(subject, objects.authority.as_ref(), present, reads_new_entries).await?;
+async fn source(subject: &Subject<'_>, objects: &Objects, present: Option<&Bundle>) -> Result<Source, Error> {
+    let source = Source::read(subject, objects.authority.as_ref(), present).await?;
     source.ok_or_else(|| Error::Changed { object: "the source of certificates".to_owned() })
 }
 

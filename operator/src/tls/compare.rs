@@ -15,7 +15,7 @@ use super::{
     access::NodesSeen,
     bundle::{AUTHORITIES, Bundle},
     credentials::signing_key,
-    files::{Files, reads_new_entries},
+    files::Files,
     objects::Objects,
     request,
     source::{Source, lacks_authority},
@@ -91,8 +91,7 @@ impl Security {
             seen.is_trust_published = published == Some(&files.bundle.authorities_text());
         }
         let present = files.as_ref().map(|files| &files.bundle);
-        let reads_new_entries = reads_new_entries(subject, nodes, files.as_ref());
-        match Source::read(subject, objects.authority.as_ref(), present, reads_new_entries).await {
+        match Source::read(subject, objects.authority.as_ref(), present).await {
             Ok(Some(source)) => compare_source(subject, &source, present, &mut seen)?,
             Ok(None) => {}
             // Nodes keep their current files until it is repaired.
@@ -134,8 +133,7 @@ impl Security {
         let mut are_rules_current = true;
         // While TLS is being disabled, the existing rules stay in force.
         if subject.cluster.spec.tls.mode != TlsMode::Disabled {
-            let reads_new_entries = reads_new_entries(subject, nodes, Some(files));
-            let (desired, withheld) = self.files_of_spec(subject, files, nodes, reads_new_entries).await?;
+            let (desired, withheld) = self.files_of_spec(subject, files, nodes).await?;
             (are_rules_current, seen.withheld) = (desired.has_same_access(files), withheld);
         }
         let credentials = bundle.check(&cluster)?;

@@ -69,23 +69,15 @@ impl Interceptor for Bearer {
 }
 
 /// Calls each pod that has TLS with these credentials.
-pub type Survey<'a> = dyn Fn(Arc<Credentials>) -> BoxFuture<'a, Vec<Reply>> + Sync + 'a;
+pub type Survey<'a> = dyn Fn(Arc<Credentials>) -> BoxFuture<'a, Vec<Outcome>> + Sync + 'a;
 
 /// What a pod's node made of a call.
-#[derive(Debug, Clone)]
-pub struct Reply {
-    /// The image that the pod runs.
-    pub image: String,
-    pub outcome: Outcome,
-}
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     Silent,
     /// The node does not accept the token.
     Refused,
     Answered {
-        latest_cluster_version: u32,
         /// The certificate that the node uses.
         certificate: Fingerprint,
     },
@@ -104,7 +96,7 @@ impl Security {
         bundle: &Bundle,
         key: Option<&TokenKey>,
         survey: &Survey<'_>,
-    ) -> Result<(Arc<Credentials>, Vec<Reply>), Error> {
+    ) -> Result<(Arc<Credentials>, Vec<Outcome>), Error> {
         let cluster = subject.cluster_name()?;
         let (authorities, dialing) = bundle.dialing(&cluster)?;
         let attempt = async |token: &str| {
@@ -125,6 +117,6 @@ impl Security {
     }
 }
 
-fn refusals(replies: &[Reply]) -> usize {
-    replies.iter().filter(|reply| reply.outcome == Outcome::Refused).count()
+fn refusals(replies: &[Outcome]) -> usize {
+    replies.iter().filter(|reply| **reply == Outcome::Refused).count()
 }

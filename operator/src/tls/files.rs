@@ -4,7 +4,6 @@ use std::time::SystemTime;
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::ObjectMeta;
-use silhouette_proto::Feature;
 use silhouette_tls::ClusterName;
 
 use super::{
@@ -58,19 +57,6 @@ impl Files {
     }
 }
 
-/// Whether the nodes may get entries that version 0.2 does not know. While their version is unknown, those that they
-/// have stay, and a cluster without files starts with all.
-pub(super) fn reads_new_entries(subject: &Subject<'_>, nodes: &NodesSeen, present: Option<&Files>) -> bool {
-    let known = nodes.releases.support(Feature::ExtendedAccessRules, &subject.cluster.spec.image.name);
-    known.unwrap_or_else(|| present.is_none_or(|files| files.rules.has_new_entries()))
-}
-
-/// The same for what came with version 0.4.
-fn reads_entries_of_0_4(subject: &Subject<'_>, nodes: &NodesSeen, present: &Files) -> bool {
-    let known = nodes.releases.support(Feature::Mirrors, &subject.cluster.spec.image.name);
-    known.unwrap_or_else(|| present.for_clients.is_some() || present.rules.is_blank_or_of_0_4())
-}
-
 impl Security {
     /// These files with the rights and the clients' certificate of the spec, and what is withheld from them.
     pub(super) async fn files_of_spec(
@@ -78,14 +64,11 @@ impl Security {
         subject: &Subject<'_>,
         files: &Files,
         nodes: &NodesSeen,
-        read_new_entries: bool,
     ) -> Result<(Files, Vec<String>), Error> {
         let (cluster, operator) = (subject.cluster_name()?, self.account(subject.client).await?.full_name());
         let credentials = files.bundle.check(&cluster)?;
         let readers = Readers {
             nodes,
-            read_new_entries,
-            read_entries_of_0_4: reads_entries_of_0_4(subject, nodes, files),
             chain: credentials.for_peers(),
             node_hosts: &files.bundle.node_hosts,
             authorities: files.bundle.fingerprints(),
@@ -93,16 +76,14 @@ impl Security {
         };
         let mut access = Access::of(subject.cluster, &operator, &readers)?;
         let for_clients = match &subject.cluster.spec.tls.clients {
-            Some(clients) if readers.read_entries_of_0_4 => {
-                match read_for_clients(subject, &clients.secret_name, files).await {
-                    Err(Error::Invalid(problem)) => {
-                        access.withheld.push(format!("tls.clients: secret {} {problem}", clients.secret_name));
-                        files.for_clients.clone()
-                    }
-                    pair => Some(pair?),
+            Some(clients) => match read_for_clients(subject, &clients.secret_name, files).await {
+                Err(Error::Invalid(problem)) => {
+                    access.withheld.push(format!("tls.clients: secret {} {problem}", clients.secret_name));
+                    files.for_clients.clone()
                 }
-            }
-            _ => None,
+                pair => Some(pair?),
+            },
+            None => None,
         };
         let rules = files.rules.with_access(&cluster, &access);
         Ok((Files { bundle: files.bundle.clone(), rules, for_clients }, access.withheld))

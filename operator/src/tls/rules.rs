@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use silhouette_tls::{ClusterName, Policy, Revocation, Revocations, Role, TokenKey};
+use silhouette_tls::{ClusterName, Policy, Revocations, Role, TokenKey};
 
 use super::{
     Error,
@@ -76,7 +76,7 @@ impl Rules {
         self.list("nodes").filter_map(|entry| Some(entry["host"].as_str()?.to_owned())).collect()
     }
 
-    /// Without hosts the field is left out, since nodes of version 0.2 do not know it.
+    /// Without hosts the field is left out, so that the rules and their digest equal those in existing Secrets.
     pub(super) fn with_node_hosts(mut self, hosts: &BTreeSet<String>) -> Self {
         if !hosts.is_empty() {
             self.0["nodes"] = hosts.iter().map(|host| json!({ "host": host })).collect();
@@ -90,19 +90,6 @@ impl Rules {
         self.list("revoked").filter_map(|entry| Some(entry.as_str()?.to_owned())).collect()
     }
 
-    /// Whether nodes of version 0.2 would refuse the file.
-    pub(super) fn has_new_entries(&self) -> bool {
-        let is_new = |entry: &String| entry.parse::<Revocation>().is_ok_and(|entry| !entry.is_read_by_0_2());
-        self.0.get("nodes").is_some()
-            || self.list("grants").any(|grant| grant.get("memory").is_some())
-            || self.revoked().iter().any(is_new)
-    }
-
-    /// Whether the rules have no grants yet, or some that nodes of version 0.3 would refuse.
-    pub(super) fn is_blank_or_of_0_4(&self) -> bool {
-        self.0.get("grants").is_none() || self.list("grants").any(is_of_0_4)
-    }
-
     /// The same rules, and a grant that opens these series to anyone.
     pub(super) fn with_public_series(mut self, series: &[String]) -> Self {
         let public = (!series.is_empty()).then(|| json!({ "anyone": true, "role": Role::Reader, "series": series }));
@@ -113,11 +100,6 @@ impl Rules {
     fn list(&self, field: &str) -> impl Iterator<Item = &Value> {
         self.0[field].as_array().into_iter().flatten()
     }
-}
-
-/// Whether nodes of version 0.3 would refuse a grant.
-fn is_of_0_4(grant: &Value) -> bool {
-    grant["role"] == Role::Mirror.as_str() || ["series", "openRounds"].iter().any(|field| grant.get(field).is_some())
 }
 
 fn policy(text: &str) -> Result<Policy, Error> {

@@ -49,7 +49,6 @@ impl Source {
         subject: &Subject<'_>,
         authority: Option<&Secret>,
         present: Option<&Bundle>,
-        reads_new_entries: bool,
     ) -> Result<Option<Self>, Error> {
         let tls = &subject.cluster.spec.tls;
         let name = match tls.mode {
@@ -60,7 +59,7 @@ impl Source {
         };
         let secret = subject.api::<Secret>().get_opt(&name).await.map_err(Error::of(format!("secret {name}")))?;
         let secret = secret.ok_or_else(|| Error::Invalid(format!("secret {name} does not exist yet")))?;
-        let bundle = usable(subject, &secret, present, reads_new_entries);
+        let bundle = usable(subject, &secret, present);
         let bundle = bundle.map_err(|error| Error::Invalid(format!("secret {name} cannot be used: {error}")))?;
         let has_revocation_list =
             secret.data.as_ref().is_some_and(|data| data.keys().any(|name| is_revocation_list(name)))
@@ -136,23 +135,15 @@ impl Source {
 }
 
 /// The files of an external issuer, if they can replace the `present` ones.
-fn usable(
-    subject: &Subject<'_>,
-    secret: &Secret,
-    present: Option<&Bundle>,
-    reads_new_entries: bool,
-) -> Result<Bundle, Error> {
+fn usable(subject: &Subject<'_>, secret: &Secret, present: Option<&Bundle>) -> Result<Bundle, Error> {
     let (mut bundle, cluster) = (Bundle::read(secret)?, subject.cluster_name()?);
     let leaf = bundle.leaf()?;
     if leaf.uris.iter().all(|uri| Identity::from_uri(uri).is_none()) {
-        let lacks =
-            |what: &str| Error::Invalid(format!("{CERTIFICATE} must name {}, {what}", Identity::node(cluster.clone())));
         let listed = present.and_then(|present| bundle.node_host_among(&present.node_hosts));
-        if listed.is_none() && !reads_new_entries {
-            return Err(lacks("as long as nodes of version 0.2 may run"));
-        }
         let host = listed.or_else(|| hosts::of_nodes(subject.cluster, &leaf.hosts));
-        bundle.node_hosts.insert(host.ok_or_else(|| lacks("or a host with a domain and without a wildcard"))?);
+        let node = Identity::node(cluster.clone());
+        let problem = || format!("{CERTIFICATE} must name {node}, or a host with a domain and without a wildcard");
+        bundle.node_hosts.insert(host.ok_or_else(|| Error::Invalid(problem()))?);
     }
     bundle.issuer(&cluster)?;
     if let Some(present) = present

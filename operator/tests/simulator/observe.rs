@@ -69,7 +69,6 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
     }
     let cluster = cluster_seen(world, &replicas);
     Observed {
-        foreign_addresses: BTreeMap::new(),
         recorded: world.resource.recorded.clone().map(ClusterId),
         set: world.set.as_ref().map(|set| SetSeen {
             uid: Uid(set.uid.clone()),
@@ -82,7 +81,6 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             claim_bytes: Some(set.claim_size << 30),
             claim_class: Some(set.claim_class.to_string()),
             is_claim_metadata_outdated: false,
-            is_of_first_release: false,
         }),
         budget: world.budget.as_ref().map(|budget| BudgetSeen {
             version: ResourceVersion(budget.version.to_string()),
@@ -167,6 +165,7 @@ fn cluster_seen(world: &World, replicas: &BTreeMap<Ordinal, Replica>) -> Option<
         members: cluster.records.keys().map(|member| member_seen(world, cluster, *member)).collect(),
         rounds_at_risk: u32::from(cluster.rounds_at_risk_until > world.now),
         limits: BTreeMap::new(),
+        upgrade_blockers: Vec::new(),
     })
 }
 
@@ -184,6 +183,7 @@ fn member_seen(world: &World, cluster: &Cluster, member: u64) -> MemberSeen {
         instance: InstanceId(record.instance.clone()),
         ordinal: Ordinal(record.ordinal),
         role,
+        foreign_address: None,
         replaces: record.replaces.map(MemberId),
         active: world.now <= record.heard_at + 2,
         silent: cluster.silence(record, world.now) >= SILENT,

@@ -74,20 +74,18 @@ fn each_outage_raises_one_critical_alert_and_hibernation_none() -> Result<()> {
 fn a_certificate_is_reported_with_less_than_a_fifth_of_its_life_and_less_than_twenty_days_left() -> Result<()> {
     let (mut series, mut expected) = (Vec::new(), Vec::new());
     for (pod, expiry, ratio, is_reported) in [
-        ("day-fresh", DAY * 9 / 10, Some(0.9), false),
-        ("day-due-for-renewal", DAY / 3, Some(0.33), false),
-        ("day-late", DAY / 6, Some(0.17), true),
-        ("expired", 1, Some(0.0), true),
-        ("year-with-a-month-left", 30 * DAY, Some(0.08), false),
-        ("year-late", 19 * DAY, Some(0.05), true),
-        ("without-tls", 0, Some(0.0), false),
-        ("old-node", 21 * DAY, None, false),
-        ("old-node-late", 19 * DAY, None, true),
+        ("day-fresh", DAY * 9 / 10, 0.9, false),
+        ("day-due-for-renewal", DAY / 3, 0.33, false),
+        ("day-late", DAY / 6, 0.17, true),
+        ("expired", 1, 0.0, true),
+        ("year-with-a-month-left", 30 * DAY, 0.08, false),
+        ("year-late", 19 * DAY, 0.05, true),
+        ("without-tls", 0, 0.0, false),
     ] {
         let of_pod =
             |metric, value: String| of_cluster(metric, "a", &format!(r#"pod="{pod}""#), &format!("{value}+0x5"));
         series.push(of_pod("silhouette_tls_certificate_expiry_timestamp_seconds", expiry.to_string()));
-        series.extend(ratio.map(|ratio: f64| of_pod("silhouette_tls_chain_remaining_ratio", ratio.to_string())));
+        series.push(of_pod("silhouette_tls_chain_remaining_ratio", f64::to_string(&ratio)));
         expected.extend(is_reported.then(|| (format!(r#"{{pod="{pod}"}}"#), 1)));
     }
     let query = r#"count by (pod) (ALERTS{alertname="SilhouetteCertificateExpires", alertstate="firing"})"#;

@@ -19,19 +19,9 @@ use super::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_the_latest_release_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
-    is_taken_over(Version::Released).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "make soak PARTS=released-0.7"]
-async fn a_cluster_of_version_0_7_is_taken_over_with_its_pod_and_its_certificate() -> Result<()> {
-    is_taken_over(Version::V0_7).await
-}
-
-async fn is_taken_over(released: Version) -> Result<()> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
-    let old = Operator::start_version(released, &fixture.namespace, &PACE).await?;
-    fixture.run(released).await?;
+    let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
+    fixture.run(Version::Released).await?;
     old.kill()?;
     let pods = fixture.namespace.api::<Pod>();
     let (pod, files) = (pods.get("demo-0").await?, fixture.files().await?);
@@ -49,23 +39,13 @@ async fn is_taken_over(released: Version) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lists_and_mirrors_of_the_latest_release_are_taken_over_without_a_new_flag() -> Result<()> {
-    lists_and_mirrors_are_taken_over(Version::Released).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "make soak PARTS=released-0.7"]
-async fn the_lists_and_mirrors_of_version_0_7_are_taken_over_without_a_new_flag() -> Result<()> {
-    lists_and_mirrors_are_taken_over(Version::V0_7).await
-}
-
-async fn lists_and_mirrors_are_taken_over(released: Version) -> Result<()> {
     let mut fixture = Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed" })).await?;
-    let old = Operator::start_version(released, &fixture.namespace, &PACE).await?;
-    fixture.run(released).await?;
+    let old = Operator::start_version(Version::Released, &fixture.namespace, &PACE).await?;
+    fixture.run(Version::Released).await?;
     let source = Source::start("one.example\n").await?;
     let list = json!({ "name": "blocklist", "url": source.origin, "schedule": SELDOM, "keys": "Domain", "minKeys": 1 });
     fixture.edit(&json!({ "spec": { "lists": [list], "mirrors": { "publicSeries": ["blocklist"] } } })).await?;
-    fixture.run_next_pod_with(released).await?;
+    fixture.run_next_pod_with(Version::Released).await?;
     fixture.until_reported("ListsFresh", "Fresh", "").await?;
     let (cron_jobs, deployments) = (fixture.namespace.api::<CronJob>(), fixture.namespace.api::<Deployment>());
     let sets = fixture.namespace.api::<StatefulSet>();

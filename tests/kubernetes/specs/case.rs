@@ -32,7 +32,7 @@ pub(super) fn smallest() -> Value {
         "kind": "SilhouetteCluster",
         "metadata": { "name": "demo" },
         "spec": {
-            "image": { "name": "registry.example/silhouette-server:0.1.0" },
+            "image": { "name": "registry.example/silhouette-server:0.9.0" },
             "storage": { "size": "1Gi" },
             "tls": { "mode": "Disabled" },
         },

@@ -10,7 +10,7 @@ use k8s_openapi::{
 };
 use kube::{Resource, ResourceExt as _};
 
-use super::messages::{error_in, for_status, warnings_in};
+use super::messages::{error_in, field_in, for_status, warnings_in};
 use crate::{
     api::{ListFailure, ListStatus},
     context::{Caches, Context},
@@ -226,11 +226,14 @@ fn failure_of_pod(pod: &Pod) -> Option<ListFailure> {
         (None, ended) => (ended.and_then(|ended| error_in(ended.message.as_deref()?)))
             .unwrap_or_else(|| format!("pod {name} failed; see kubectl describe pod {name}")),
     };
-    Some(failure(time, &message))
+    let field = |name| field_in(ended?.message.as_deref()?, name);
+    let (reason, pause_seconds) =
+        (field("reason").map(for_status), field("pause").and_then(|pause| pause.parse().ok()));
+    Some(ListFailure { reason, pause_seconds, ..failure(time, &message) })
 }
 
 fn failure(time: Time, message: &str) -> ListFailure {
-    ListFailure { time, message: for_status(message) }
+    ListFailure { time, message: for_status(message), reason: None, pause_seconds: None }
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use crate::{
     observed::Observed,
 };
 
-/// The lists in service; `None` if no leader answers. Nodes of version 0.5 answer with none.
+/// The lists in service; `None` if no leader answers.
 pub(super) async fn ask_leader(
     context: &Context,
     cluster: &SilhouetteCluster,
@@ -23,11 +23,11 @@ pub(super) async fn ask_leader(
     Some(status.ok()?.lists)
 }
 
-/// Replaces the description in `status` with the leader's, which is `None` if the leader is too old to give one.
-pub(super) fn describe(status: &mut ListStatus, entry: &ListEntry, list: Option<&v1::ListStatus>, now: &Time) {
-    let served = list.filter(|list| is_served(list));
+/// Replaces the description in `status` with the leader's.
+pub(super) fn describe(status: &mut ListStatus, entry: &ListEntry, list: &v1::ListStatus, now: &Time) {
+    let served = is_served(list).then_some(list);
     let has_existed = status.last_published_time.is_some() || status.round.is_some() || status.missing_since.is_some();
-    let is_missing = list.is_some() && served.is_none() && has_existed;
+    let is_missing = served.is_none() && has_existed;
     status.missing_since = is_missing.then(|| status.missing_since.take().unwrap_or_else(|| now.clone()));
 
     let envelope = served.and_then(|list| v1::ManifestEnvelope::decode(&*list.manifest).ok()).unwrap_or_default();
@@ -77,34 +77,33 @@ mod tests {
     }
 
     /// The status after these answers of the leader.
-    fn after(answers: &[Option<v1::ListStatus>]) -> Value {
+    fn after(answers: &[v1::ListStatus]) -> Value {
         let entry = from_value(json!({ "name": "a", "schedule": "@hourly" })).expect("an entry");
         let mut status = ListStatus::default();
         for answer in answers {
-            describe(&mut status, &entry, answer.as_ref(), &from_value(json!(NOW)).expect("a time"));
+            describe(&mut status, &entry, answer, &from_value(json!(NOW)).expect("a time"));
         }
         json!(status)
     }
 
     #[test]
-    fn a_list_is_described_by_its_manifest_until_an_older_node_leads() {
+    fn a_list_is_described_by_its_manifest() {
         let expected = json!({
             "name": "", "cronJob": "", "round": "a/1", "entries": 2048, "signer": "07".repeat(32),
             "lastChangeTime": "1970-01-01T00:00:01Z", "signedTime": "1970-01-01T00:00:02Z",
             "expiryTime": "1970-01-01T00:00:09Z",
         });
-        assert_eq!(after(&[Some(signed_by(7)), Some(signed_by(7))]), expected);
-        assert_eq!(after(&[Some(signed_by(7)), None]), after(&[]));
+        assert_eq!(after(&[signed_by(7), signed_by(7)]), expected);
     }
 
     #[test]
     fn a_deleted_or_lost_list_is_missing_and_its_signer_is_remembered() {
         for gone in [v1::ListStatus::default(), v1::ListStatus { lost: true, ..signed_by(7) }] {
-            let answers = [signed_by(7), gone.clone(), gone, signed_by(8)].map(Some);
+            let answers = [signed_by(7), gone.clone(), gone, signed_by(8)];
             assert_eq!(after(&answers[..3])["missingSince"], NOW);
             let status = after(&answers);
             assert!(status["missingSince"].is_null() && status["signerChangeTime"] == NOW, "{status}");
         }
-        assert_eq!(after(&[Some(v1::ListStatus::default())]), after(&[]), "it has never existed");
+        assert_eq!(after(&[v1::ListStatus::default()]), after(&[]), "it has never existed");
     }
 }

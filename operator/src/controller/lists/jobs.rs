@@ -43,8 +43,7 @@ impl ListJobs<'_> {
     /// `recorded` is the time of the last attempt that the stored status shows.
     pub(super) async fn reconcile(&self, recorded: Option<Timestamp>) -> Result<(), Error> {
         let is_paused = self.pass.is_paused;
-        let is_stopped = self.entry.suspend == Some(true)
-            || (!is_paused && matches!(self.pass.nodes, Nodes::Hibernated | Nodes::TooOld(_)));
+        let is_stopped = self.entry.suspend == Some(true) || (!is_paused && self.pass.nodes == Nodes::Hibernated);
         // What a restored `CronJob` remembers was true when the backup was taken, so its list starts afresh.
         let is_restored = !is_paused && self.cron_job.is_some_and(|present| present.owner_references().is_empty());
         let last = self.cron_job.and_then(Start::of).filter(|_| !is_restored);

@@ -20,7 +20,7 @@ const MIN_DEADLINE_SECONDS: i64 = 10;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Start {
     pub(super) revision: String,
-    /// Version 0.5 did not record it.
+    /// Absent if the `CronJob` was stored without it.
     pub(super) time: Option<Timestamp>,
     /// How many Jobs the operator has started for this revision since the list last needed none.
     pub(super) count: u32,
@@ -74,7 +74,7 @@ impl Start {
         if needs_job {
             return !self.allows_another(status, now);
         }
-        let pause = failure.requested_pause().and_then(|pause| SignedDuration::try_from(pause).ok());
+        let pause = failure.pause_seconds.map(SignedDuration::from_secs);
         pause.is_some_and(|pause| now.duration_since(failure.time.0) < pause.min(MAX_PAUSE))
     }
 }
@@ -96,27 +96,28 @@ mod tests {
     #[test]
     fn the_pause_doubles_up_to_an_hour_and_counts_from_the_last_failure() {
         let minute = |count, failure: Option<&str>| {
-            let failure = failure.map(|message| json!({ "time": at(600).to_string(), "message": message }));
+            let failure =
+                failure.map(|reason| json!({ "time": at(600).to_string(), "message": "429", "reason": reason }));
             let status = from_value(json!({ "name": "", "cronJob": "", "lastFailure": failure })).expect("a status");
             (0..100).find(|minute| start(count).allows_another(&status, at(minute * 60))).expect("a minute")
         };
         assert_eq!([0, 1, 2, 3, 6, 7, u32::MAX].map(|count| minute(count, None)), [0, 1, 2, 4, 32, 60, 60]);
-        assert_eq!([0, 1, 2].map(|count| minute(count, Some("404 Not Found"))), [11, 11, 12]);
-        assert_eq!(minute(0, Some("the server answered 429 Too Many Requests")), 70);
+        assert_eq!([0, 1, 2].map(|count| minute(count, Some("WRONG_SIGNER"))), [11, 11, 12]);
+        assert_eq!(minute(0, Some("FEED_RATE_LIMITED")), 70);
     }
 
-    fn failed(second: i64, message: &str) -> ListStatus {
-        let failure = json!({ "time": at(second).to_string(), "message": message });
+    fn failed(second: i64, pause_seconds: Option<i64>) -> ListStatus {
+        let failure = json!({ "time": at(second).to_string(), "message": "503", "pauseSeconds": pause_seconds });
         from_value(json!({ "name": "", "cronJob": "", "lastFailure": failure })).expect("a status")
     }
 
     /// Each Job downloads the healthy sources once. The worst case is one that fails at once, and a schedule that is always due.
     #[test]
     fn a_failing_source_causes_at_most_six_jobs_in_the_first_hour() {
-        let (mut last, mut status, mut minutes) = (start(1), failed(0, "503"), vec![0]);
+        let (mut last, mut status, mut minutes) = (start(1), failed(0, None), vec![0]);
         for second in 1..=3600 {
             if last.allows_another(&status, at(second)) {
-                (last, status) = (Start { time: Some(at(second)), ..start(last.count + 1) }, failed(second, "503"));
+                (last, status) = (Start { time: Some(at(second)), ..start(last.count + 1) }, failed(second, None));
                 minutes.push(second / 60);
             }
             assert!(last.holds_schedule(&status, true, at(second)), "a scheduled Job runs after {second} s");
@@ -126,11 +127,10 @@ mod tests {
 
     #[test]
     fn the_schedule_of_a_current_list_waits_as_long_as_its_source_asks_but_at_most_an_hour() {
-        let minutes = |message| {
-            (0..100).take_while(|minute| start(0).holds_schedule(&failed(0, message), false, at(minute * 60))).count()
+        let minutes = |pause| {
+            (0..100).take_while(|minute| start(0).holds_schedule(&failed(0, pause), false, at(minute * 60))).count()
         };
-        let messages = ["503", "asks for a pause of 4m 30s; wait", "asks for a pause of 2years 3days; wait"];
-        assert_eq!(messages.map(minutes), [0, 5, 60]);
+        assert_eq!([None, Some(270), Some(i64::MAX)].map(minutes), [0, 5, 60]);
         assert!(!start(3).holds_schedule(&ListStatus::default(), true, at(1)), "nothing has failed");
     }
 

@@ -18,7 +18,7 @@ kind: SilhouetteCluster
 metadata: { name: demo, namespace: ns, uid: r1 }
 spec:
   replicas: 3
-  image: { name: "silhouette:0.1.0" }
+  image: { name: "silhouette:0.9.0" }
   storage: { size: 1Gi }
   tls: { mode: Disabled }
 "#;
@@ -42,7 +42,6 @@ fn set(version: &str, replicas: u32) -> Value {
     json!({
         "metadata": {
             "name": "demo", "uid": "s1", "resourceVersion": version, "labels": ours(),
-            "annotations": { "silhouette.dev/pod-defaults": "3" },
         },
         "spec": { "replicas": replicas, "selector": {}, "serviceName": "demo", "template": {} },
     })
@@ -79,32 +78,6 @@ async fn applying_an_existing_set_names_its_uid_and_version() {
     assert_eq!((&metadata["resourceVersion"], &metadata["uid"]), (&json!("7"), &json!("s1")));
     assert_eq!(metadata["annotations"].get(labels::RELEASED), None, "the mark is removed");
     assert_eq!(sent.body["spec"]["replicas"], 5);
-}
-
-#[tokio::test]
-async fn new_defaults_reach_an_older_set_only_with_another_change() {
-    let older = |replicas| {
-        let mut older = set("7", replicas);
-        older["metadata"]["annotations"] = json!({});
-        older
-    };
-    for (is_changed, expected) in [(false, json!(null)), (true, json!("3"))] {
-        let mut dry_run = older(3);
-        if is_changed {
-            dry_run["spec"]["template"]["metadata"] = json!({ "labels": { "team": "graphs" } });
-        }
-        let api_server = MockApiServer::default().answers(200, older(3)).answers(200, older(3)).answers(200, dry_run);
-        let api_server = api_server.answers(200, older(5));
-        let (client, children) = with_objects(&api_server);
-        Objects::new(&client, "ns", "demo", children).apply_set(5, Some(&"7".into())).await.expect("applied");
-        let sent = api_server.sent();
-        assert!(sent[2].line.contains("dryRun=All"), "{}", sent[2].line);
-        assert_eq!(sent[2].body["metadata"]["annotations"], json!(null), "as it was made");
-        let body = &sent[3].body;
-        assert_eq!(body["metadata"]["annotations"]["silhouette.dev/pod-defaults"], expected);
-        let requests = &body["spec"]["template"]["spec"]["containers"][0]["resources"]["requests"];
-        assert_eq!(requests["cpu"].is_null(), !is_changed, "{requests}");
-    }
 }
 
 #[tokio::test]

@@ -3,6 +3,8 @@ use silhouette_proto::v1::{Addresses, GetStatusResponse, Identity};
 use super::*;
 use crate::observed::{Answer, Replica};
 
+const DEMO: Subject<'_> = Subject { namespace: "team", name: "demo", replicas: 3, recorded: None };
+
 fn member(id: u64, name: &str, state: MemberState) -> Member {
     let instance_id = format!("disk-{id}");
     Member { member_id: id, instance_id, name: name.to_owned(), state: state.into(), ..Member::default() }
@@ -50,7 +52,7 @@ fn all_reports() -> BTreeMap<Ordinal, NodeReport> {
 }
 
 fn seen(reports: &BTreeMap<Ordinal, NodeReport>) -> ClusterSeen {
-    cluster_seen("demo", &Observed::default(), reports).expect("all members are in pods").expect("a cluster")
+    cluster_seen(DEMO, &Observed::default(), reports).expect("all members are in pods").expect("a cluster")
 }
 
 fn change(
@@ -160,11 +162,27 @@ fn the_later_of_two_leaders_counts() {
 }
 
 #[test]
+fn addresses_and_blockers_come_from_the_same_view_as_the_members() {
+    let at =
+        |namespace| Some(Addresses { peer: format!("demo-1.demo-headless.{namespace}.svc:7602"), ..<_>::default() });
+    let mut reports = all_reports();
+    change(&mut reports, 0, |_, configuration| {
+        (configuration.conf_index, configuration.members[1].addresses) = (9, at("original"));
+    });
+    assert_eq!(seen(&reports).members[1].foreign_address.as_deref(), Some("demo-1.demo-headless.original.svc:7602"));
+    change(&mut reports, 2, |report, configuration| {
+        (configuration.leader_id, configuration.term, configuration.members[1].addresses) = (3, 5, at("team"));
+        (report.status.leader_id, report.status.term, report.status.upgrade_blocker_ids) = (3, 5, vec![1]);
+    });
+    let seen = seen(&reports);
+    assert_eq!((&seen.members[1].foreign_address, &seen.upgrade_blockers[..]), (&None, &[MemberId(1)][..]));
+}
+
+#[test]
 fn a_node_that_does_not_take_part_is_ignored() {
     let mut alone = BTreeMap::from([(Ordinal(0), report_of(1, configuration()))]);
-    let of = |reports: &BTreeMap<Ordinal, NodeReport>| {
-        cluster_seen("demo", &Observed::default(), reports).expect("no error")
-    };
+    let of =
+        |reports: &BTreeMap<Ordinal, NodeReport>| cluster_seen(DEMO, &Observed::default(), reports).expect("no error");
     assert!(of(&alone).is_some());
     change(&mut alone, 0, |report, _| report.identity.state = MemberState::Removed.into());
     assert_eq!(of(&alone), None, "it was removed");
@@ -182,7 +200,7 @@ fn the_recorded_one_of_two_clusters_is_observed() {
         BTreeMap::from([(Ordinal(0), report_of(1, configuration())), (Ordinal(1), other(2)), (Ordinal(2), other(3))]);
     assert_eq!(seen(&reports).id.0, "c2", "most nodes belong to it");
     let observed = Observed { recorded: Some("c1".into()), ..Observed::default() };
-    let seen = cluster_seen("demo", &observed, &reports).expect("all members are in pods").expect("a cluster");
+    let seen = cluster_seen(DEMO, &observed, &reports).expect("all members are in pods").expect("a cluster");
     assert_eq!(seen.id.0, "c1");
 }
 
@@ -192,7 +210,7 @@ fn a_member_that_is_in_no_pod_is_an_error_unless_it_only_has_a_number() {
     change(&mut reports, 0, |_, configuration| configuration.members.push(member(9, "laptop", MemberState::Joining)));
     assert_eq!(seen(&reports).member(MemberId(9)), None);
     change(&mut reports, 0, |_, configuration| configuration.members.push(member(8, "laptop", MemberState::Learner)));
-    let error = cluster_seen("demo", &Observed::default(), &reports).expect_err("it is in no pod");
+    let error = cluster_seen(DEMO, &Observed::default(), &reports).expect_err("it is in no pod");
     assert!(error.to_string().starts_with("member 8 has the name \"laptop\""), "{error}");
 }
 
@@ -208,7 +226,7 @@ fn members_of_a_foreign_cluster_need_not_be_in_pods() {
     };
     let replicas = BTreeMap::from([(Ordinal(0), Replica { answer: answer(1), ..Replica::default() })]);
     let observed = Observed { recorded: Some("mine".into()), replicas, ..Observed::default() };
-    assert_eq!(cluster_seen("demo", &observed, &reports).expect("the conflict is reported elsewhere"), None);
+    assert_eq!(cluster_seen(DEMO, &observed, &reports).expect("the conflict is reported elsewhere"), None);
 }
 
 fn report(state: MemberState, leader_id: u64) -> NodeReport {

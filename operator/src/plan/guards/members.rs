@@ -135,13 +135,13 @@ pub(super) fn the_result_has_a_quorum(situation: &Situation<'_>, action: &Action
 
 /// Removing a voter could lose a round that too few voters hold. This rule is stricter than the servers' own, which
 /// allows the removal of a voter without such rounds. The operator does not check which voter holds which round; it
-/// waits until the rounds are fetched or end. A member that is ahead of its leader may hold rounds that no other knows, so
-/// only the user can give it up.
+/// waits until the rounds are fetched or end. A member that may be ahead of its leader can hold rounds that no other
+/// knows, so only the user can give it up.
 pub(super) fn rounds_keep_a_quorum(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let cluster = situation.led()?;
     let leaving = || removed(action).filter_map(|member| cluster.member(member));
     let mut not_given_up = leaving().filter(|member| situation.desired.replace_member != Some(member.id));
-    if let Some(message) = not_given_up.find_map(|member| situation.ahead_of_leader(member.ordinal)) {
+    if let Some(message) = not_given_up.find_map(|member| situation.newer_writes(member.ordinal)) {
         return Some(Blocker::new(BlockerCode::UnsafeChange, message));
     }
     (cluster.rounds_at_risk > 0 && leaving().any(MemberSeen::votes)).then(|| {

@@ -66,6 +66,7 @@ fn an_empty_node_is_allocated_a_number_joins_and_is_added() {
         instance: InstanceId::from("empty-1"),
         ordinal: Ordinal(1),
         role: Role::Joining,
+        foreign_address: None,
         replaces: None,
         active: false,
         silent: false,

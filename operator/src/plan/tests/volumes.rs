@@ -1,5 +1,7 @@
 //! Tests of volumes that grow or move to another class.
 
+use silhouette_proto::v1::CheckReason;
+
 use crate::{
     fixture::{Demo, VOLUME_BYTES},
     observed::{Answer, Container, VolumeSeen},
@@ -78,22 +80,17 @@ fn a_member_moves_to_another_class_only_while_the_others_are_ready() {
 }
 
 #[test]
-fn the_volume_of_a_member_that_is_ahead_of_its_leader_never_moves() {
-    let mut demo = moving(3);
-    demo.stop_ahead_of_leader(2);
-    assert!(demo.plan().next().is_none(), "{:?}", demo.lines());
+fn the_volume_of_a_member_that_may_be_ahead_of_its_leader_never_moves() {
+    for reason in [CheckReason::AheadOfLeader, CheckReason::Unspecified] {
+        let mut demo = moving(3);
+        demo.stop(2, reason);
+        assert!(demo.plan().next().is_none(), "{:?}", demo.lines());
+    }
 }
 
 #[test]
 fn the_only_volume_never_moves() {
     assert!(moving(1).line("release-claim/demo-0").ends_with("increase replicas to 3 first"));
-}
-
-#[test]
-fn an_upgrade_of_the_operator_moves_no_volume() {
-    let mut demo = moving(3);
-    demo.observed.set.as_mut().expect("it is there").is_of_first_release = true;
-    assert_eq!(demo.lines(), [""; 0]);
 }
 
 #[test]

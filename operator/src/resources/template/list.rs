@@ -79,7 +79,6 @@ fn environment(subject: Subject<'_>, list: &ListEntry) -> Vec<EnvVar> {
     let service = format!("{}.{}.svc:{}", resources::main(subject.name), subject.namespace, Port::Client.number());
     let mut variables =
         vec![variable("TMPDIR", TEMPORARY_DIRECTORY.to_owned()), variable("SILHOUETTECTL_ENDPOINTS", service)];
-    // Not as flags, which an image of version 0.5 would refuse.
     variables.push(variable("SILHOUETTECTL_JOB_REPORT", TERMINATION_MESSAGE_FILE.to_owned()));
     variables.extend(list.public_key.clone().map(|key| variable("SILHOUETTECTL_PUBLISH_PUBLIC_KEY", key)));
     // Those addresses lead through a gateway, and nodes may show the certificate of another CA there.

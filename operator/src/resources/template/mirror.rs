@@ -43,10 +43,8 @@ pub(in crate::resources) fn mirror_template(
 fn container(subject: Subject<'_>, mirrors: &MirrorsSection) -> Container {
     let contact_timeout = mirrors.contact_timeout_seconds.map(|seconds| format!("{seconds}s"));
     let contact_timeout = contact_timeout.map(|time| variable("SILHOUETTE__MIRROR__CONTACT_TIMEOUT", time));
-    // Mirrors of version 0.4 ignore this variable, but would refuse the flag, and an image's name may not show its version.
     let public = Some(&mirrors.public_series).filter(|series| !series.is_empty());
     let public = public.map(|series| variable("SILHOUETTE_PUBLIC_SERIES", series.join(",")));
-    // Likewise for version 0.5.
     let open = subject.spec.lists.iter().filter(|list| list.public_downloads == Some(true));
     let open: Vec<_> = open.map(|list| list.name.as_str()).collect();
     let downloads = (!open.is_empty()).then(|| variable("SILHOUETTE_PUBLIC_DOWNLOADS", open.join(",")));

@@ -7,7 +7,7 @@ metadata:
 spec:
   replicas: 5
   image:
-    name: registry.example:5000/silhouette-server:0.1.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+    name: registry.example:5000/silhouette-server:0.9.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
     pullPolicy: Always
     pullSecrets:
       - name: registry

@@ -138,7 +138,7 @@ fn allowed_entries_reach_the_job_unchanged_in_an_annotation_of_its_pod() {
     assert_eq!(allowing["metadata"]["annotations"]["silhouette.dev/allow"], "@@||a.example^\n||co.uk^$badfilter\n");
     let file = json!({ "path": "allow", "fieldRef": { "fieldPath": "metadata.annotations['silhouette.dev/allow']" } });
     assert_eq!(allowing["spec"]["volumes"][1]["projected"]["sources"], json!([{ "downwardAPI": { "items": [file] } }]));
-    assert!(!pod(json!([])).to_string().contains("\"--allow"), "an image of version 0.5 refuses the flag");
+    assert!(!pod(json!([])).to_string().contains("\"--allow"), "there are no exceptions");
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn mirrors_serve_each_list_once_and_learn_which_are_public_from_a_variable() {
     let container = &mirrors(&cluster).deployment["spec"]["template"]["spec"]["containers"][0];
     let arguments = container["args"].to_string();
     assert!(arguments.contains("\"--series=closed,named,old,open\""), "{arguments}");
-    assert!(!arguments.contains("public"), "mirrors of version 0.4 refuse the flag");
+    assert!(!arguments.contains("public"), "a new flag would replace running mirrors");
     assert_eq!(container["env"][0], json!({ "name": "SILHOUETTE_PUBLIC_SERIES", "value": "named,old,open" }));
 }
 

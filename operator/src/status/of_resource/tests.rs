@@ -25,7 +25,7 @@ fn resource() -> SilhouetteCluster {
         "kind": "SilhouetteCluster",
         "metadata": { "name": "demo", "namespace": "default", "uid": "cr", "generation": 4 },
         "spec": {
-            "image": { "name": "silhouette-server:0.1.0" },
+            "image": { "name": "silhouette-server:0.9.0" },
             "storage": { "size": "1Gi" },
             "tls": { "mode": "Disabled" },
         },
@@ -36,7 +36,7 @@ fn resource() -> SilhouetteCluster {
 fn status_of(cluster: &SilhouetteCluster, demo: &Demo, now: &Time) -> SilhouetteClusterStatus {
     let plan = demo.plan();
     let conditions = Conditions::derive(&demo.desired, &demo.observed, &plan);
-    let view = View { observed: &demo.observed, plan: &plan, conditions: &conditions, version: Some("0.1.0") };
+    let view = View { observed: &demo.observed, plan: &plan, conditions: &conditions, version: Some("0.9.0") };
     SilhouetteClusterStatus::of(cluster, &view, now)
 }
 
@@ -53,7 +53,7 @@ fn a_settled_cluster_shows_its_members_and_no_next_step() {
     assert_eq!(status.leader.as_deref(), Some("demo-0"));
     assert_eq!((status.replicas, status.selector.as_deref()), (3, Some("silhouette.dev/cluster=demo")));
     assert_eq!(status.quorum.as_deref(), Some("3/3"));
-    assert_eq!(status.version.as_deref(), Some("0.1.0"));
+    assert_eq!(status.version.as_deref(), Some("0.9.0"));
     assert_eq!((status.next, status.plan.len()), (None, 0));
     let expected = MemberStatus { id: 2, pod: "demo-1".to_owned(), role: MemberRole::Voter, replaces: None };
     assert_eq!(status.members[1], expected);

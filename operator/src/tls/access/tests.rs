@@ -24,15 +24,7 @@ fn node() -> NodeCredentials {
 
 fn readers<'a>(node: &'a NodeCredentials, nodes: &'a NodesSeen) -> Readers<'a> {
     let authorities = node.authorities.iter().map(|authority| authority.fingerprint.clone()).collect();
-    Readers {
-        nodes,
-        read_new_entries: true,
-        read_entries_of_0_4: true,
-        chain: node.for_peers(),
-        node_hosts: const { &BTreeSet::new() },
-        authorities,
-        revoked: Vec::new(),
-    }
+    Readers { nodes, chain: node.for_peers(), node_hosts: const { &BTreeSet::new() }, authorities, revoked: Vec::new() }
 }
 
 fn access(rules: &Value, revoked: &[&str], readers: &Readers<'_>) -> Access {
@@ -113,18 +105,12 @@ fn nodes_are_not_made_to_refuse_each_other() {
 }
 
 #[test]
-fn nodes_of_0_3_get_no_rule_for_a_series_and_no_share() {
+fn a_rule_keeps_its_series_and_its_share_of_open_rounds() {
     let rules = json!([
         { "serviceAccount": { "name": "daily" }, "role": "Publisher", "series": ["blocklist"] },
         { "serviceAccount": { "name": "team" }, "role": "Coordinator", "rounds": ["team/*"], "openRounds": 4 },
     ]);
     let (node, nodes) = (node(), NodesSeen::default());
-    let current = access(&rules, &[], &readers(&node, &nodes));
-    assert_eq!((&current.grants[1]["series"], &current.grants[2]["openRounds"]), (&json!(["blocklist"]), &json!(4)));
-    let earlier = access(&rules, &[], &Readers { read_entries_of_0_4: false, ..readers(&node, &nodes) });
-    assert_eq!(
-        earlier.grants[1..],
-        [json!({ "serviceAccount": "graphs/team", "role": "coordinator", "rounds": ["team/*"] })]
-    );
-    assert_eq!(earlier.withheld.len(), 2, "{earlier:?}");
+    let access = access(&rules, &[], &readers(&node, &nodes));
+    assert_eq!((&access.grants[1]["series"], &access.grants[2]["openRounds"]), (&json!(["blocklist"]), &json!(4)));
 }

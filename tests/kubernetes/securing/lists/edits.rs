@@ -5,7 +5,8 @@ use k8s_openapi::api::batch::v1::Job;
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 use silhouette_harness::binaries::Version;
-use silhouette_tests::kubernetes::Operator;
+use silhouette_operator::api::SilhouetteCluster;
+use silhouette_tests::kubernetes::{Operator, until_some};
 
 use super::{Fixture, SECRET, SELDOM, Source};
 
@@ -94,6 +95,11 @@ async fn a_resumed_list_is_outdated_until_it_is_published_and_its_schedule_obeys
     fixture.run_next_pod().await?;
     fixture.until_suspended(true).await?;
     fixture.until_reported("ListsFresh", "Fresh", "").await?;
+    let is_typed = |found: &SilhouetteCluster| {
+        let failure = &json!(found)["status"]["lists"][0]["lastFailure"];
+        failure["reason"] == "FEED_RATE_LIMITED" && failure["pauseSeconds"] == 3600
+    };
+    until_some(&fixture.namespace.api(), "demo", "its status has the reason and the pause", is_typed).await?;
     fixture.passed();
     Ok(())
 }

@@ -74,6 +74,18 @@ fn each_kind_of_failure_is_explained() {
 }
 
 #[test]
+fn the_reason_and_the_pause_come_from_their_own_lines_and_never_from_the_message() {
+    let message = "429 Too Many Requests, and asks for a pause of 5m; pass --min-keys 3 [WRONG_SIGNER]";
+    let reported = |fields: &str| {
+        let (mut status, pod) = (blank(), failed_pod("Error", &format!("warning: a\n{fields}error: {message}\n")));
+        assert_eq!(update(&mut status, &[], &[pod]).as_deref(), Some(message));
+        status.last_failure.map(|failure| (failure.is_rate_limit(), failure.pause_seconds))
+    };
+    assert_eq!(reported("reason: FEED_RATE_LIMITED\npause: 270\n"), Some((true, Some(270))));
+    assert_eq!(reported(""), Some((false, None)), "a Job of 0.9 has no such lines");
+}
+
+#[test]
 fn pods_that_were_stopped_and_those_of_other_lists_have_not_failed() {
     let [mut stopped, mut other] = [(); 2].map(|()| failed_pod("Error", "error: interrupted"));
     stopped.metadata.deletion_timestamp = stopped.creation_timestamp();

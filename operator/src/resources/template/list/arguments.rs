@@ -42,7 +42,7 @@ impl Arguments {
             let (secret, has_url) = (source.secret_name.as_deref(), source.url.is_some());
             arguments.add("from", source.url.as_deref());
             arguments.add_secret("from-url-file", secret.filter(|_| !has_url), URL_FILE, &prefix);
-            // The flags of the whole list stand where version 0.5 put them, so that its Jobs stay the same.
+            // The flags of the whole list follow the last source. Another order would change the template of existing Jobs.
             let whole = (number == sources.len()).then_some(list);
             arguments.add("keys", whole.and_then(|list| list.keys).map(KeyKind::as_str));
             arguments.add("column", source.column.as_deref());

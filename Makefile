@@ -28,7 +28,7 @@ SILHOUETTE_PYTHON ?= $(CACHE)/python
 VENV := $(SILHOUETTE_PYTHON)
 # Folders with Python that is not part of the package.
 PYTHON_TOOLS := bench/release deploy/examples/shortest-paths tests/tools tools/site
-PYTHON_TESTS := tests/hosting tests/proxies tests/second_reader
+PYTHON_TESTS := tests/documentation tests/hosting tests/proxies tests/second_reader
 
 # How many system tests run at a time. The default is two per core, if there is enough memory.
 SYSTEM_TEST_THREADS ?= $(shell tests/tools/test-threads.sh)
@@ -60,6 +60,11 @@ AS_ORDINARY_USER := $(if $(filter 0,$(shell id -u)),--config 'target."cfg(all())
 else
 SYSTEM_TEST := RUST_TEST_THREADS=$(SYSTEM_TEST_THREADS) $(TEST)
 endif
+
+# $(call make-parts,PREFIX,CHOSEN,KNOWN) makes the target of each chosen part in turn, even if some fail. It refuses an unknown
+# part before anything is built.
+make-parts = $(foreach part,$(filter-out $(3),$(2)),$(error there is no part '$(part)'; choose from: $(3))) \
+	$(MAKE) --no-print-directory --keep-going --jobs 1 $(addprefix $(1),$(2))
 
 .DEFAULT_GOAL := help
 
@@ -99,8 +104,10 @@ install: build ## Put the optimised binaries and their man pages into ~/.local (
 	install $(addprefix "$(BIN)"/,$(PROGRAMS)) "$(PREFIX)/bin"
 	"$(BIN)/silhouettectl" man --dir "$(PREFIX)/share/man/man1"
 
+BUILD_PROGRAMS := $(CARGO) build --locked --workspace --bins --examples
+
 programs: setup ## Build the binaries quickly, with little optimisation, into target/debug
-	$(CARGO) build --locked --workspace --bins --examples
+	$(BUILD_PROGRAMS)
 
 setup: ## Look for compilers, and install or name the missing ones
 	@tools/setup.sh cc c++ libclang
@@ -113,10 +120,10 @@ clean: ## Delete the target directory
 ##@ Test
 .PHONY: test test-long check stress stress-tools ci ci-full ci-extras ci-kind slowest-tests
 .PHONY: test-programs test-tools test-runner unit doctests python python-package python-interpreter python-environment
-.PHONY: test-arm test-constant-time lint lint-extras audit linters hakari
+.PHONY: lint audit linters hakari
 
 # Cargo keeps all cores busy only if it compiles many programs at once.
-BUILD_TESTS := $(CARGO) build --locked --workspace --bins --examples --tests
+BUILD_TESTS := $(BUILD_PROGRAMS) --tests
 
 # Many systems keep /tmp in memory, where the nodes' files would fill it.
 test test-long: export TMPDIR ?= /var/tmp
@@ -163,8 +170,8 @@ ci: ## Run what every change must pass, and print the time of each part and of t
 ci-full: ## Run ci, and then the second tier: ci-extras and ci-kind
 	@$(LANES) first-tier extras kind
 
-ci-extras: ## Run the second tier without kind: other targets and languages, browsers, proxies, hosting and released callers
-	@$(LANES) extras
+ci-extras: ## Run the second tier without kind: other targets and languages, browsers, proxies and hosting (PARTS="go browser" selects some)
+	@$(if $(PARTS),$(call make-parts,extra-,$(PARTS),$(EXTRAS)),$(LANES) extras)
 
 ci-kind: ## Start kind, and run test-kind and test-image
 	@$(LANES) kind
@@ -178,7 +185,7 @@ test-programs: setup
 	$(TEST) --no-run --test documentation --test released --test kubernetes --test charts
 
 # `make ci` gets these first, so that its lanes do not fetch or build them at the same time.
-test-tools: setup test-runner system-test-tools python-environment kubernetes-programs platform-servers tools
+test-tools: setup test-runner system-test-tools python-environment platform-servers tools
 
 test-runner:
 ifdef SILHOUETTE_TIME_LIMITS
@@ -221,19 +228,6 @@ python-environment: python-interpreter
 	@[ -x "$(VENV)"/bin/pip ] || python3 -m venv "$(VENV)"
 	"$(VENV)"/bin/pip install --quiet --disable-pip-version-check --requirement python/tests/requirements.txt
 
-MATHEMATICS := --package silhouette-okvs --package silhouette-pir
-
-# The last line emulates a processor without dot products, which must get the same answers from the portable kernel.
-test-arm: setup ## Check ARM's kernel and the known answers of okvs and pir, under qemu
-	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-okvs --test integration known_answers::
-	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib the_kernel_for_arm -- --ignored
-	tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin
-	QEMU_CPU=cortex-a72 tests/tools/require-tests.sh tests/tools/on-arm.sh test --package silhouette-pir --lib vectors_pin_hint
-
-# In the release profile, since that has the instructions that users run.
-test-constant-time: setup ## Check that no secret changes which instructions an optimised client runs
-	tests/tools/require-tests.sh $(CARGO) test --locked $(TIME_LIMIT) --release --package silhouette-pir --lib steps
-
 LINTERS := $(CACHE)/linters/bin
 SCRIPTS = $(shell grep -rlE '^(\#!.*sh$$|\# shellcheck shell=)' .cargo .ci bench/profile.sh deploy kind operator/kubectl-silhouette tests/hosting tests/tools tools)
 
@@ -252,13 +246,6 @@ lint: setup python-environment linters ## Check format, lints, types, scripts, w
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	$(CARGO) clippy --locked --workspace --test '*' -- -D warnings
 
-# These need builds of their own. Clippy's first call checks the libraries with only the features that their users get.
-lint-extras: setup hakari ## Check rustdoc, common/features, the libraries with few features, and bench/kernels
-	PATH="$(LINTERS):$$PATH" $(CARGO) hakari generate --diff
-	$(CARGO) clippy --locked --package silhouette-python -- -D warnings
-	$(CARGO) clippy --locked $(KERNELS_WORKSPACE) --all-targets -- -D warnings
-	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps --document-private-items
-
 audit: linters ## Look up the dependencies in the RustSec advisory database (needs the network)
 	"$(LINTERS)"/cargo-deny --locked check advisories
 
@@ -269,12 +256,15 @@ hakari:
 	@tools/get-programs.sh "$(LINTERS)" cargo-hakari
 
 include tests/tests.mk
+include tests/extras.mk
 include web/web.mk
 include kind/kind.mk
 include deploy/deploy.mk
 
 ##@ Long tests
-.PHONY: soak soak-arm sanitize mutants
+.PHONY: soak soak-arm mutants
+
+MATHEMATICS := --package silhouette-okvs --package silhouette-pir
 
 include tests/soak.mk
 
@@ -287,14 +277,6 @@ soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir
 	tests/tools/on-arm.sh build --workspace
 	tests/tools/on-arm.sh test $(MATHEMATICS) --tests
 
-# Miri runs neither on a released compiler nor vector instructions. Instead, an address sanitizer and the standard
-# library's own checks cover the modules with `unsafe` code.
-SANITIZE = env RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Z sanitizer=address" ASAN_OPTIONS=detect_leaks=0 CARGO_TARGET_DIR="$(TARGET)/sanitize" \
-	$(CARGO) test --locked --target $(shell rustc --print host-tuple) $(MATHEMATICS) --lib
-
-sanitize: setup ## Test the encoding and the retrieval under an address sanitizer
-	$(SANITIZE)
-
 # The code that correctness, privacy and durability depend on. Each change is compiled and tested by its crate's tests.
 MUTANTS ?= --file 'okvs/src/**' --file 'pir/src/**' --file 'server/src/state/**'
 
@@ -303,92 +285,12 @@ mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/s
 	CARGO_TARGET_DIR="$(TARGET)/mutants" $(CARGO) mutants --output "$(TARGET)" $(MUTANTS)
 
 ##@ Benchmarks
-.PHONY: bench bench-release bench-okvs bench-pir bench-scan bench-system bench-lists bench-large bench-mirrors bench-readers
-.PHONY: bench-checks bench-rounds bench-builds bench-limits loadtest profile
+.PHONY: bench
 
-# All measurements go to one report; the manual's tables of performance are written from it.
-REPORT := $(TARGET)/bench/report.json
-KERNELS := $(CARGO) run --locked --release $(KERNELS_WORKSPACE) -- --report "$(REPORT)"
-CLUSTERS = $(CARGO) bench --locked --package silhouette-bench-system -- --report "$(REPORT)" $(if $(GRAPH),--graph "$$(realpath "$(GRAPH)")")
+include bench/bench.mk
 
-# The number of keys in the large list.
-SIZE := 1e8
-
-bench: ## Run all benchmarks, write bench/report.json in the target directory, and fail if a guard is missed
-	$(MAKE) --keep-going --jobs 1 bench-release bench-okvs bench-pir bench-scan bench-system bench-browser
-
-OLD_COMMIT := $(if $(RELEASE),$(call commit-of,V$(subst .,_,$(RELEASE))),$(RELEASED_COMMIT))
-# A new compiler builds the release again, so that both sides are optimised alike.
-OLD_BUILD = $(CACHE)/optimised/$(OLD_COMMIT)-$(word 2,$(shell rustc --version))
-BUILDS = "$(or $(OLD),$(OLD_BUILD))" "$(or $(NEW),$(BIN))"
-COMPARE_CHECKS = PYTHONPATH=tests/tools python3 bench/release/checks.py $(BUILDS) --report "$(REPORT)"
-# Cargo runs a benchmark in its package's folder, so the paths must be absolute.
-COMPARE_ROUNDS = new=$$(realpath "$(or $(NEW),$(BIN))") && old=$$(realpath "$(or $(OLD),$(OLD_BUILD))") && \
-	SILHOUETTE_BINARIES="$$new" $(CLUSTERS) last-release "$$old" "$$new"
-
-bench-release: bench-builds ## Fail above 1.25 times the last release's processor time (RELEASE=0.4; built programs: OLD=FOLDER NEW=FOLDER)
-	status=0; python3 bench/release/compare.py $(BUILDS) || status=$$?; $(COMPARE_ROUNDS) || status=$$?; \
-		$(COMPARE_CHECKS) && exit $$status
-
-bench-rounds: bench-builds ## Measure only small rounds beside the last release, alone and 32 at once
-	$(COMPARE_ROUNDS)
-
-bench-checks: SIZE := 1e6
-bench-checks: bench-builds ## Measure only the throughput and latency of checks beside the last release (SIZE=1e8)
-	$(COMPARE_CHECKS) --keys $(SIZE)
-
-bench-builds:
-	$(if $(OLD_COMMIT),,$(error RELEASE must be an older release, such as 0.4; leave it out for the last one))
-	@tools/setup.sh python3
-ifndef NEW
-	$(MAKE) build
-endif
-ifndef OLD
-	[ -x "$(OLD_BUILD)/silhouette-server" ] || \
-		tests/tools/build-released.sh --optimised $(OLD_COMMIT) "$(OLD_BUILD)" silhouettectl silhouette-graph silhouette-server
-endif
-
-bench-okvs: setup ## Measure the encoding beside its peers
-	$(KERNELS) okvs
-
-bench-pir: setup ## Measure the retrieval beside its peers
-	$(KERNELS) pir
-
-bench-scan: setup ## Measure the scan beside a plain read of memory
-	$(KERNELS) scan
-
-bench-system: build etcd ## Measure real clusters and lists (GRAPH=FILE adds an edge list)
-	@tools/setup.sh strace ip
-	$(CLUSTERS) all --etcd "$(ETCD)" --keys $(SIZE)
-
-# The next four are parts of bench-system.
-bench-lists: build ## Measure signed lists of up to ten million keys
-	@tools/setup.sh ip
-	$(CLUSTERS) domains; status=$$?; $(CLUSTERS) sizes && exit $$status
-
-bench-limits: build ## Measure lists of 24.5 and 100 million keys under the default limits
-	@tools/setup.sh ip
-	$(CLUSTERS) limits
-
-bench-large: build ## Measure one large signed list (SIZE=1e9)
-	@tools/setup.sh ip
-	$(CLUSTERS) large-list --keys $(SIZE)
-
-bench-mirrors: build ## Measure mirrors under crowds, and four beside one
-	$(CLUSTERS) crowds; status=$$?; $(CLUSTERS) mirrors && exit $$status
-
-bench-readers: build ## Measure readers with deadlines, slow links and a paused mirror, and the agent
-	$(CLUSTERS) readers
-
-loadtest: build ## Measure latency at fixed rates (LOAD="--lookups 100 --rounds 4 --seconds 60")
-	$(CLUSTERS) load $(LOAD)
-
-# Its figures go to a report of their own, since profiling slows the nodes down.
-profile: REPORT := $(TARGET)/profile/report.json
-profile: setup ## Run the load test, and leave a flame graph and a heap profile of a node (needs root on Linux)
-	@tools/setup.sh perf jeprof readelf
-	$(BUILD) --features silhouette-server/heap-profile
-	bench/profile.sh "$(TARGET)/profile" $(CLUSTERS) load $(LOAD)
+bench: ## Run the benchmarks, write bench/report.json in the target directory, and fail if a guard is missed (PARTS="okvs pir" selects some)
+	@$(call make-parts,bench-run-,$(or $(PARTS),$(BENCH_DEFAULT)),$(BENCH_DEFAULT) $(BENCH_OPTIONAL))
 
 ##@ Generated files
 .PHONY: site site-environment docs docs-performance features

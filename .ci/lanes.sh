@@ -54,9 +54,9 @@ run_extras() {
     # Both lanes need these, and must not fetch or build them at the same time.
     each setup python-environment programs released-programs python-package web </dev/null || status=1
     made+=(python-environment programs released-programs python-package web)
-    stage 'lint-extras released-callers' 'test-arm test-constant-time site'
-    stage 'simulated-year test-browser test-second-reader' 'test-proxies test-released-python test-go'
-    each test-hosting test-extension </dev/null || status=1
+    stage extra-lint 'extra-arm extra-constant-time extra-site'
+    stage 'extra-year extra-browser extra-second-reader' 'extra-proxies extra-rust-examples extra-released-python extra-go'
+    each extra-hosting extra-extension </dev/null || status=1
 }
 
 # kind runs alone. Beside the lanes, its API server can get so little processor time that it fails its probes and restarts.
@@ -80,9 +80,9 @@ report() {
         cat "$log"
         failed+=" $(basename "$log" .log)"
     done
-    printf '\n%-20s %8s %8s %8s %8s\n' seconds start elapsed user system
-    sort -s -n -k 2,2 "$results/times" | awk '{ printf "%-20s %8d %8d %8d %8d\n", $1, $2, $3, $4, $5 }'
-    printf '%-20s %8d %8d\n' total 0 $SECONDS
+    printf '\n%-22s %8s %8s %8s %8s\n' seconds start elapsed user system
+    sort -s -n -k 2,2 "$results/times" | awk '{ printf "%-22s %8d %8d %8d %8d\n", $1, $2, $3, $4, $5 }'
+    printf '%-22s %8d %8d\n' total 0 $SECONDS
     if [ -n "$failed" ]; then
         tail --verbose --lines 5 "$results"/*.log
         echo "ci: these failed or were interrupted:$failed" >&2

@@ -1,7 +1,7 @@
-# The image, the manifest and a release. Included by the Makefile.
+# The image and a release. Included by the Makefile.
 
 ##@ Image and release
-.PHONY: image debug-image test-image man manifest dist test-dist test-push release-images push-release draft-release helm
+.PHONY: image debug-image test-image dist test-dist test-push release-images push-release draft-release helm
 
 # The image's name without its tag. Registries refuse capitals, which the name of a Git repository may have.
 IMAGE_REPOSITORY ?= silhouette
@@ -29,16 +29,10 @@ test-image: debug-image ## Check the image with unoptimised programs, and its as
 	deploy/image/check.sh
 	deploy/image/check-list.sh
 
-man: build ## Write the manual pages of silhouettectl to ~/.cache/silhouette/target/man
-	"$(BIN)/silhouettectl" man --dir "$(BIN)/../man"
-
 WITH_HELM = HELM="$(SILHOUETTE_KUBERNETES)/bin/helm"
 
 helm:
 	@tools/get-programs.sh "$(SILHOUETTE_KUBERNETES)/bin" helm
-
-manifest: helm ## Write deploy/operator.yaml from the operator's chart
-	manifest=$$($(WITH_HELM) deploy/manifest.sh) && printf '%s\n' "$$manifest" >deploy/operator.yaml
 
 WHEELS := $(TARGET)/dist-wheels
 

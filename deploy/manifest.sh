@@ -7,7 +7,7 @@ namespace=silhouette-system
 objects=$("${HELM:-helm}" template silhouette-operator "$(dirname "$0")/../charts/silhouette-operator" --namespace $namespace)
 
 cat <<END
-# The Silhouette operator. Generated from charts/silhouette-operator by \`make manifest\`; do not edit.
+# The Silhouette operator. Generated from charts/silhouette-operator by \`make docs-charts\`; do not edit.
 #
 # \`kubectl delete -f\` with this file deletes every SilhouetteCluster, because it contains their definition.
 # To remove only the operator, delete its Deployment.

@@ -1,4 +1,4 @@
-# The Silhouette operator. Generated from charts/silhouette-operator by `make manifest`; do not edit.
+# The Silhouette operator. Generated from charts/silhouette-operator by `make docs-charts`; do not edit.
 #
 # `kubectl delete -f` with this file deletes every SilhouetteCluster, because it contains their definition.
 # To remove only the operator, delete its Deployment.

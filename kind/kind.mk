@@ -8,18 +8,12 @@ SILHOUETTE_KUBERNETES ?= $(CACHE)/kubernetes
 SILHOUETTE_KIND ?= $(CACHE)/kind
 export SILHOUETTE_TOOLS SILHOUETTE_KUBERNETES SILHOUETTE_KIND
 
-# The etcd that benchmarks compare with: always the pinned version. `make etcd` builds it.
-ETCD := $(SILHOUETTE_KUBERNETES)/pinned/etcd
-
 # The default tests on kind mostly wait for pods, each in its own namespace. The long ones, which TESTS can select, also stop
 # the operator or a machine, so they run one at a time.
 KIND_TEST_THREADS ?= $(if $(TESTS),1,2)
 
 ##@ Tests with Kubernetes
-.PHONY: test-kubernetes test-api-server test-charts kind-image kind-programs test-kind soak-kubernetes test-ipv6 docs-charts
-
-test-kubernetes: test-api-server test-charts ## Run the next three, and test-image (needs root)
-	kind/cluster.sh during $(MAKE) test-kind test-image
+.PHONY: test-api-server test-charts kind-image kind-programs test-kind soak-kubernetes test-ipv6 docs-charts
 
 test-api-server: programs kubernetes-programs released-programs ## Test the operator against a real API server
 	$(TEST) $(TIME_LIMIT) --test kubernetes -- --show-output $(REPORT_TIME) --test-threads $(KUBERNETES_TEST_THREADS)
@@ -80,18 +74,17 @@ kind-down: ## Delete the cluster, and keep what was fetched or built
 	kind/cluster.sh down
 
 ##@ Programs of other projects: from the PATH, else from conda-forge, else built with Go
-.PHONY: tools kubernetes-programs etcd traefik helm-3 platform-servers platform-definitions platform-registry
+.PHONY: tools grpcurl kubernetes-programs traefik helm-3 platform-servers platform-definitions platform-registry
 
-tools: ## Get grpcurl for the documentation's examples
+tools: grpcurl kubernetes-programs ## Get grpcurl, the API server, the controller manager, etcd, kubectl, Helm and helm-docs
+
+grpcurl:
 	@tools/get-programs.sh "$(SILHOUETTE_TOOLS)" grpcurl
 
 # kubectl has a line of its own, so that the user's is taken even if the API server comes from elsewhere.
-kubernetes-programs: ## Get the API server, the controller manager, etcd, kubectl, Helm and helm-docs
+kubernetes-programs:
 	@tools/get-programs.sh "$(SILHOUETTE_KUBERNETES)/bin" etcd kube-apiserver kube-controller-manager
 	@tools/get-programs.sh "$(SILHOUETTE_KUBERNETES)/bin" kubectl helm helm-docs
-
-etcd: ## Build the pinned etcd for benchmarks
-	@SILHOUETTE_PROGRAMS_FROM=go tools/get-programs.sh "$(SILHOUETTE_KUBERNETES)/pinned" etcd
 
 traefik:
 	@SILHOUETTE_PROGRAMS_FROM='path conda-forge' tools/get-programs.sh "$(SILHOUETTE_TOOLS)/platform" traefik

@@ -5,7 +5,7 @@
 
 SOAK_REPEATED := histories durability simulators properties stress
 SOAK_ONCE := salts power interleavings year statistics sanitize kernels
-SOAK_OPTIONAL := day sizes proxies small-machine released-0.1 released-0.2 released-0.3 released-0.4 released-0.5 released-0.6 released-0.7
+SOAK_OPTIONAL := day sizes proxies small-machine
 
 $(addprefix soak-build-,histories durability salts power interleavings year day sizes): programs test-runner system-test-tools
 	$(TEST) --no-run --test system
@@ -75,6 +75,11 @@ soak-run-stress:
 soak-run-statistics:
 	$(NEXTEST) --profile long --run-ignored only --filterset 'kind(test) and (package(silhouette-okvs) or package(silhouette-pir))'
 
+# Miri runs neither on a released compiler nor vector instructions. Instead, an address sanitizer and the standard
+# library's own checks cover the modules with `unsafe` code.
+SANITIZE = env RUSTC_BOOTSTRAP=1 RUSTFLAGS="-Z sanitizer=address" ASAN_OPTIONS=detect_leaks=0 CARGO_TARGET_DIR="$(TARGET)/sanitize" \
+	$(CARGO) test --locked --target $(shell rustc --print host-tuple) $(MATHEMATICS) --lib
+
 soak-build-sanitize: setup
 	$(SANITIZE) --no-run
 
@@ -86,24 +91,3 @@ soak-build-kernels: setup
 
 soak-run-kernels:
 	tests/tools/require-tests.sh $(CARGO) test --locked $(KERNELS_WORKSPACE) --lib
-
-soak-build-released-0.1: $(V0_1_PROGRAMS)
-soak-build-released-0.2: $(V0_2_PROGRAMS)
-soak-build-released-0.3: $(V0_3_PROGRAMS)
-soak-build-released-0.4: $(V0_4_PROGRAMS) python-package
-soak-build-released-0.5: $(V0_5_PROGRAMS) python-package released-programs web lint-browser
-soak-build-released-0.6: $(V0_6_PROGRAMS) python-package released-programs web lint-browser proxy-tools
-soak-build-released-0.7: $(V0_7_PROGRAMS) python-package
-soak-build-released-0.%: programs kubernetes-programs tools
-	$(TEST) --no-run --test released --test kubernetes
-
-# The tests that need an older release are ignored, and have its number in their names.
-# With 0.6, the readers behind a proxy run only briefly, since their long run would take a third of the time limit.
-soak-run-released-0.%:
-	tests/tools/require-tests.sh $(TEST) --no-fail-fast --test released --test kubernetes -- \
-		--ignored --test-threads $(KUBERNETES_TEST_THREADS) 0_$*
-	tests/tools/check-released-callers.sh $(call commit-of,V0_$*)
-	$(if $(filter 1 2 3,$*),,tests/tools/check-released-python.sh $(call commit-of,V0_$*) "$(VENV)"/bin/python)
-	$(if $(filter 5,$*),PROGRAMS_0_5="$(SILHOUETTE_RELEASED)/$(V0_5_COMMIT)" $(MAKE) test-browser TESTS=parts)
-	$(if $(filter 6,$*),PROGRAMS_0_6="$(SILHOUETTE_RELEASED)/$(V0_6_COMMIT)" $(MAKE) test-browser TESTS=round-trips)
-	$(if $(filter 6,$*),$(MAKE) test-second-reader test-proxies RELEASED_COMMIT=$(V0_6_COMMIT) TESTS=released SILHOUETTE_SOAK=)

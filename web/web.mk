@@ -1,7 +1,7 @@
 # The client for browsers. Included by the Makefile.
 
 ##@ The client for browsers
-.PHONY: demo-browser web web-tools extension test-extension test-browser lint-browser bench-browser
+.PHONY: demo-browser web web-tools extension lint-browser
 
 WASM_TARGET := wasm32-unknown-unknown
 WASM := $(TARGET)/for-$(WASM_TARGET)/$(WASM_TARGET)/web/silhouette_web.wasm
@@ -35,25 +35,8 @@ web-tools:
 		echo "setup: Node.js is too old; install version 20 or newer, see https://nodejs.org" >&2; exit 1; }
 	cd web && npm ci --prefer-offline --no-audit --no-fund --loglevel error
 
-test-browser: programs released-programs web lint-browser traefik ## Test the package and its page in headless Chromium (TESTS=parts selects a file); screenshots go to web/build
-	@tools/setup.sh chromium openssl
-	@mkdir -p "$(TIMES)/browser"
-	cd web && PATH="$(TARGET)/debug:$(TARGET)/debug/examples:$(SILHOUETTE_TOOLS)/platform:$$PATH" \
-		RELEASED_PROGRAMS="$(SILHOUETTE_RELEASED)/$(RELEASED_COMMIT)" \
-		node --test --test-concurrency 1 --test-timeout 600000 --test-reporter spec --test-reporter-destination stdout \
-		--test-reporter junit --test-reporter-destination "$(TIMES)/browser/junit.xml" build/tests/$(TESTS)*.test.js
-
-test-extension: programs extension ## Test the extension in headless Chromium and Firefox; screenshots go to web/build
-	@tools/setup.sh chromium firefox
-	cd web && PATH="$(TARGET)/debug:$$PATH" \
-		node --test --test-timeout 900000 --test-reporter spec build/tests/extension/extension.test.js
-
 lint-browser: web-tools
 	cd web && npx biome ci --error-on-warnings
 	cd tests/proxies && ../../web/node_modules/.bin/biome ci --error-on-warnings --indent-style space --line-width 120 reader.js
 	cd tests/second_reader && ../../web/node_modules/.bin/biome ci --error-on-warnings --indent-style space --line-width 120 record-queries.mjs
 	tools/cargo-for.sh $(WASM_TARGET) clippy --profile web --package silhouette-web -- -D warnings
-
-bench-browser: build web ## Measure the module's size, and a check's round trips and latency in Chromium
-	@tools/setup.sh chromium
-	PATH="$(BIN):$$PATH" node web/build/bench/main.js "$(REPORT)"

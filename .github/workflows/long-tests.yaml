@@ -18,9 +18,8 @@ jobs:
           - soak MINUTES=30
           - soak PARTS=day
           - soak PARTS="sizes proxies small-machine"
-          - soak PARTS="released-0.1 released-0.2 released-0.3 released-0.4 released-0.5 released-0.6 released-0.7"
           - soak-kubernetes
-          - bench-release
+          - bench PARTS=release
           # These run as users type them: with optimised programs, and the default base image.
           - kind-demo OPTIMISED=1
           - dist test-dist
@@ -31,7 +30,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # Released versions are built from the history.
+          # The last release is built from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/free-space

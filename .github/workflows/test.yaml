@@ -29,7 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # Released versions are built from the history.
+          # The last release is built from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/free-space

@@ -1,10 +1,12 @@
 """Measures checks through the agent with two builds: processor time, throughput, traffic and latency.
 
 Each measurement runs with both builds in direct succession, and they take turns at going first. The median of those
-pairs' ratios counts. `make bench-release` and `make bench-checks` run it.
+pairs' ratios counts. The parts `release` and `checks` of `make bench` run it.
 """
 
 import argparse
+import re
+import subprocess
 import sys
 import tempfile
 import time
@@ -16,9 +18,9 @@ from pathlib import Path
 from statistics import median
 
 from cluster import WorkError, read_processor_seconds
-from compare import MAX_RATIO, create_parser, read_release, run_and_exit
+from compare import MAX_RATIO, check_programs, create_parser, run_and_exit
 from report import Goal, Row, finish, save
-from service import AT_URL, Service, hash_number, start_service
+from service import Service, hash_number, start_service
 
 DEFAULT_KEYS = 1_000_000
 DEFAULT_PAIRS = 10
@@ -29,21 +31,8 @@ MIN_CHECKS_PER_CALLER = 4
 DISTANT_CHECKS = 5
 # The traffic must not grow, but HTTP/2's framing and pings vary by a few bytes.
 MAX_TRAFFIC_RATIO = 1.005
-# An earlier release's gRPC stands in for its URLs. They may take as much more traffic as in `make bench-readers`.
-FIRST_WITH_URLS = (0, 7)
-MAX_URL_TRAFFIC_RATIO = 1.05
-# Older releases are not measured. Beside this one, the default list has targets for the ratios.
-BASELINE = (0, 6)
-TARGETS = {
-    "server's processor time per check, 16 callers": 0.75,
-    "server's processor time per check, one caller": 0.9,
-    "agent's processor time per check, 16 callers": 0.8,
-    "agent's processor time per check, one caller": 0.8,
-    "latency of a further check, by gRPC": 0.7,
-    "latency of a further check, at a URL": 0.7,
-}
-# Otherwise, the server should be no slower.
-OTHER_TARGETS = {name: 1.0 for name in TARGETS if name.startswith("server")}
+# The server should be no slower than the last release's.
+TARGETS = {f"server's processor time per check, {load}": 1.0 for load in ("one caller", f"{MANY_CALLERS} callers")}
 
 
 @dataclass(frozen=True)
@@ -126,16 +115,17 @@ def collect_pairs(old: Service, new: Service, count: int) -> dict[Measure, list[
     return pairs
 
 
-def summarise(measure: Measure, pairs: list[tuple[float, float]], release: tuple[int, ...], keys: int) -> Row:
+def read_release(build: Path) -> str:
+    """Returns the version of a build, without its patch level."""
+    version = subprocess.check_output([build / "silhouettectl", "--version"], text=True)
+    return ".".join(re.findall(r"\d+", version)[:2])
+
+
+def summarise(measure: Measure, pairs: list[tuple[float, float]], release: str, keys: int) -> Row:
     """Judges the median ratio. Only the default list's rows belong to the manual's table."""
     ratios = [new / old for old, new in pairs]
-    beside = f"Silhouette {release[0]}.{release[1]}"
-    guard = measure.guard
-    if measure.name.endswith(AT_URL) and release < FIRST_WITH_URLS:
-        beside += " by gRPC"
-        guard = None if guard is None else MAX_URL_TRAFFIC_RATIO
+    beside = f"Silhouette {release}"
     is_default = keys == DEFAULT_KEYS
-    targets = TARGETS if is_default and release == BASELINE else OTHER_TARGETS
 
     def judge(most: float | None) -> Goal | None:
         return None if most is None else Goal(f"at most {most:g} x {beside}", median(ratios) <= most)
@@ -151,28 +141,26 @@ def summarise(measure: Measure, pairs: list[tuple[float, float]], release: tuple
         peer=round_median([old for old, _ in pairs]),
         beside=beside,
         ratio=round_median(ratios),
-        guard=judge(guard),
-        target=judge(targets.get(measure.name)),
+        guard=judge(measure.guard),
+        target=judge(TARGETS.get(measure.name)),
         reason=f"{len(pairs)} pairs from {min(ratios):.2f} to {max(ratios):.2f}",
     )
 
 
 def compare_checks(options: argparse.Namespace) -> int:
     """Measures both builds, and returns the exit code."""
+    check_programs(options.old, options.new)
     keys, release = int(options.keys), read_release(options.old)
     if keys < 1 or options.pairs < 1:
         raise WorkError("--keys and --pairs must be at least 1")
-    if min(release, read_release(options.new)) < BASELINE:
-        print(f"checks through the agent are not compared with releases before {BASELINE[0]}.{BASELINE[1]}")
-        return 0
     print(f"publishing {keys:,} hashes with each build", file=sys.stderr)
     with tempfile.TemporaryDirectory(prefix="silhouette-") as folder:
         hashes = Path(folder, "hashes.txt")
         with hashes.open("w") as file:
             file.writelines(f"{hash_number(number)}\n" for number in range(keys))
         with (
-            start_service(options.old, hashes, keys, reads_urls=release >= FIRST_WITH_URLS) as old,
-            start_service(options.new, hashes, keys, reads_urls=True) as new,
+            start_service(options.old, hashes, keys) as old,
+            start_service(options.new, hashes, keys) as new,
         ):
             samples = collect_pairs(old, new, options.pairs)
     rows = [summarise(measure, pairs, release, keys) for measure, pairs in samples.items()]

@@ -1,12 +1,11 @@
-"""Runs two builds in turns, and fails if the second needs much more processor time. `make bench-release` runs it.
+"""Runs two builds in turns, and fails if the second needs much more processor time.
 
 A machine's speed drifts, so each step runs with both builds in direct succession, and the median of those ratios
 counts. A turn does that in both orders, since the first build may leave the machine faster or slower for the second.
-Each order gets new nodes, so that no process's luck lasts.
+Each order gets new nodes, so that no process's luck lasts. `make bench PARTS=release` runs this program.
 """
 
 import argparse
-import re
 import signal
 import subprocess
 import sys
@@ -89,28 +88,20 @@ def report(steps: dict[str, list[Sample]]) -> int:
     return code
 
 
-def read_release(build: Path) -> tuple[int, ...]:
-    """Returns the version of a build, after checking that it has all programs."""
-    for program in PROGRAMS:
-        if not (build / program).is_file():
-            raise WorkError(f"{build / program} is missing; name a folder with {', '.join(PROGRAMS)}")
-    version = subprocess.check_output([build / "silhouettectl", "--version"], text=True)
-    return tuple(map(int, re.findall(r"\d+", version)[:2]))
+def check_programs(*builds: Path) -> None:
+    """Fails unless each build has all programs."""
+    for path in (build / program for build in builds for program in PROGRAMS):
+        if not path.is_file():
+            raise WorkError(f"{path} is missing; name a folder with {', '.join(PROGRAMS)}")
 
 
 def compare(old: Path, new: Path) -> int:
-    """Measures all that both builds can do, and returns the exit code."""
-    release = min(read_release(old), read_release(new))
+    """Measures both builds, and returns the exit code."""
+    check_programs(old, new)
     print(f"old: {old}\nnew: {new}", flush=True)
-    workloads = [workload for workload in WORKLOADS if workload.first_release <= release]
-    if not workloads:
-        raise WorkError("releases before 0.4 lack the commands that are measured; choose a later one")
     with tempfile.TemporaryDirectory(prefix="silhouette-") as folder:
         write_inputs(Path(folder))
-        code = report(collect_samples(workloads, partial(take_turn, old, new, Path(folder))))
-    for name in (name for workload in WORKLOADS if workload not in workloads for name in workload.steps):
-        print(f"{name:<32}  not run, since {release[0]}.{release[1]} lacks it")
-    return code
+        return report(collect_samples(WORKLOADS, partial(take_turn, old, new, Path(folder))))
 
 
 def create_parser(description: str | None) -> argparse.ArgumentParser:

@@ -81,8 +81,8 @@ class Service:
 
 
 @contextlib.contextmanager
-def start_service(programs: Path, hashes: Path, keys: int, *, reads_urls: bool) -> Iterator[Service]:
-    """Publishes the file of hashes on a new node, and starts the agents. Unless they read URLs, all use gRPC."""
+def start_service(programs: Path, hashes: Path, keys: int) -> Iterator[Service]:
+    """Publishes the file of hashes on a new node, and starts the agents."""
     with tempfile.TemporaryDirectory(dir=hashes.parent) as folder, contextlib.ExitStack() as stack:
 
         def start(command: str, address: str, name: str) -> subprocess.Popen[bytes]:
@@ -114,7 +114,7 @@ def start_service(programs: Path, hashes: Path, keys: int, *, reads_urls: bool) 
             return Process(agent.pid, address)
 
         distant_agents = {}
-        routes = {BY_GRPC: ("", client), AT_URL: ("http://", web) if reads_urls else ("", client)}
+        routes = {BY_GRPC: ("", client), AT_URL: ("http://", web)}
         for transport, (scheme, server) in routes.items():
             link = stack.enter_context(running_relay(server, ROUND_TRIP_SECONDS, BITS_PER_SECOND))
             distant_agents[transport] = (start_agent(scheme + link.endpoint), link)

@@ -27,7 +27,6 @@ class Workload:
 
     steps: dict[str, Callable[[Cluster], None]]
     prepare: Callable[[Cluster], None] = lambda _: None
-    first_release: tuple[int, int] = (0, 4)
 
 
 def write_inputs(folder: Path) -> None:
@@ -109,6 +108,5 @@ WORKLOADS = [
     Workload(
         {"publish a signed list": _publish_signed_list, "query a signed list": _query_signed_list},
         prepare=_create_key,
-        first_release=(0, 5),
     ),
 ]

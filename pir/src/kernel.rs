@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     #[cfg(target_arch = "aarch64")]
-    #[ignore = "fails on a processor without dot products: make test-arm"]
+    #[ignore = "fails on a processor without dot products: make ci-extras PARTS=arm"]
     fn the_kernel_for_arm_is_chosen_and_gives_the_portable_sums() {
         let chosen = Instructions::detect();
         assert!(

@@ -1,4 +1,4 @@
-"""One machine for each file of tests. `make test-hosting` provides Docker and the programs."""
+"""One machine for each file of tests. `make ci-extras PARTS=hosting` provides Docker and the programs."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""Readers at a URL, with real proxies. `make test-proxies` runs these tests in namespaces of their own."""
+"""Readers at a URL, with real proxies. `make ci-extras PARTS=proxies` runs these tests in their own namespaces."""
 
 import contextlib
 import os
@@ -33,7 +33,7 @@ link set uplink up
 def hosts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """Sets up the network with its forward proxy, and returns the file that stands in for /etc/hosts."""
     if os.getpid() != 1 or run("ip", "link", "show", "up"):
-        pytest.exit("these tests change the network, so they need namespaces of their own; run make test-proxies")
+        pytest.exit("these tests change the network, so they need namespaces; run make ci-extras PARTS=proxies")
     for name in [name for name in os.environ if name.lower().endswith("_proxy") or name.startswith("SILHOUETTECTL_")]:
         del os.environ[name]
     file = tmp_path_factory.mktemp("network") / "hosts"

@@ -1,4 +1,4 @@
-"""Tests of the specification, by the second reader in the folder `reader`. `make test-second-reader` runs them."""
+"""Tests of the specification, by the reader in `reader/`. `make ci-extras PARTS=second-reader` runs them."""
 
 import os
 from collections.abc import Iterator

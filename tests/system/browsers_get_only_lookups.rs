@@ -1,5 +1,5 @@
-//! The address for browsers answers lookups and downloads of listed origins, under limits of their own. `make test-browser`
-//! uses it with a real browser.
+//! The address for browsers answers lookups and downloads of listed origins, under limits of their own.
+//! `make ci-extras PARTS=browser` uses it with a real browser.
 
 mod crowds;
 mod downloads;

@@ -25,8 +25,6 @@ cd "$(dirname "$0")/../.."
 
 git cat-file -e "$commit^{commit}" 2>/dev/null ||
     fail "this clone does not have commit $commit; get the whole history with: git fetch --unshallow"
-# Releases up to 0.2 generate their messages with it.
-git cat-file -e "$commit:proto/prost-build" 2>/dev/null || tools/setup.sh protoc
 
 work=$(mktemp -d "$output/build.XXXXXX")
 trap 'rm -rf "$work"' EXIT
@@ -38,7 +36,7 @@ git archive "$commit" | tar -xf - -C "$work/source"
 [ "$(grep '^version = ' Cargo.toml)" != "$(grep '^version = ' "$work/source/Cargo.toml")" ] ||
     fail "commit $commit has the version of this checkout; raise the version in Cargo.toml first"
 
-# A release's own settings may name a particular compiler.
+# With other settings, Cargo would compile the dependencies again.
 rm -rf "$work/source/.cargo"
 cp -Rp .cargo "$work/source/"
 
@@ -51,7 +49,7 @@ cat >"$work/overrides.toml" <<'END'
 debug = false
 incremental = false
 
-# Releases ran without debug assertions.
+# A release runs without debug assertions.
 [profile.dev.package]
 silhouette-client.debug-assertions = false
 silhouette-okvs.debug-assertions = false

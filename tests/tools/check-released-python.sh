@@ -1,5 +1,7 @@
 #!/bin/sh
-# Runs the Python tests and examples of a release with today's package and nodes: check-released-python.sh COMMIT PYTHON
+# Runs the Python examples of a release's manual with today's package and nodes: check-released-python.sh COMMIT PYTHON
+#
+# The release's other tests stay out, since they also use names that its manual does not show.
 set -eu
 
 [ $# -eq 2 ] || { echo 'usage: check-released-python.sh COMMIT PYTHON' >&2; exit 2; }
@@ -9,14 +11,10 @@ export CARGO_TARGET_DIR
 
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
-# Without the release's pyproject.toml, which turns warnings into errors: old callers may get new warnings.
-git archive "$1" | tar -xf - -C "$copy"
-rm -r "$copy/python/pyproject.toml" "$copy/python/src"
-# The summary is for people, and may gain lines. Before 0.7, it did not name the file's form.
-page=$copy/docs/guides/python.md
-if [ -f "$page" ] && ! grep -q '^form: ' "$page"; then
-    awk '/^read: / { print "form: hosts file" } { print }' "$page" >"$page.new"
-    mv "$page.new" "$page"
-fi
+# Without the release's pyproject.toml, which turns warnings into errors: its examples may get new warnings.
+git archive "$1" docs deploy/examples graph/examples python/README.md python/tests | tar -xf - -C "$copy"
+# These start the nodes, and use the package's internals for that.
+cp python/tests/conftest.py python/tests/nodes.py "$copy/python/tests"
 cd "$copy/python"
-"$2" -m pytest --timeout 600 --ignore tests/test_build.py tests
+# The docstrings would be today's.
+"$2" -m pytest --timeout 600 -k 'not test_docstrings' tests/test_examples.py tests/test_shortest_paths.py

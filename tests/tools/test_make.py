@@ -1,6 +1,7 @@
 """The README's commands, in a checkout and a home folder whose paths have spaces, with stand-ins for what compiles."""
 
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -10,10 +11,22 @@ import pytest
 ROOT = Path(__file__).parents[2]
 PROGRAMS = (ROOT / "deploy/programs").read_text().split()
 COPIED = ["Makefile", "deploy/deploy.mk", "deploy/programs", "kind/kind.mk", "web/web.mk", "tests/tests.mk"]
-COPIED += ["tests/soak.mk", "tests/harness/src/binaries.rs", "tools/target-folder.sh"]
+COPIED += [
+    "tests/extras.mk",
+    "tests/soak.mk",
+    "bench/bench.mk",
+    "tests/harness/src/binaries.rs",
+    "tools/target-folder.sh",
+]
 COPIED += [f"tests/tools/{name}.sh" for name in ("count-skipped", "side-by-side", "test-threads")]
 REPLACED = ["tools/setup.sh", "tests/tools/fetch-platform.sh", "tests/tools/build-released.sh"]
-REPLACED += ["deploy/image/build.sh", "kind/cluster.sh", "kind/demo.sh"]
+REPLACED += [
+    "deploy/image/build.sh",
+    "kind/cluster.sh",
+    "kind/demo.sh",
+    "tests/tools/check-go-worker.sh",
+    ".ci/lanes.sh",
+]
 
 # Adds a line to the log, with the program's name and arguments. Tabs separate them.
 RECORD = """line=${0##*/}; for word; do line="$line\t$word"; done; echo "$line" >>"$HOME/log"\n"""
@@ -107,11 +120,68 @@ def test_the_python_package_is_installed_once_and_finds_the_programs(target: Pat
 
 
 @pytest.mark.usefixtures("target")
-def test_only_the_missing_programs_of_a_release_are_built() -> None:
-    server, graph, operator = [command for command in make("released-programs") if command[0] == "build-released.sh"]
-    assert Path(graph[2]) == Path.home() / ".cache/silhouette/released" / graph[1]
-    write_program(Path(graph[2], "silhouette-graph"))
-    assert [command for command in make("released-programs") if command[0] == "build-released.sh"] == [server, operator]
+def test_the_programs_of_the_last_release_are_built_once() -> None:
+    _, commit, folder, *programs = make("released-programs")[-1]
+    assert (Path(folder), set(programs)) == (Path.home() / ".cache/silhouette/released" / commit, set(PROGRAMS))
+    write_program(Path(folder, programs[-1]))
+    assert "build-released.sh" not in [command[0] for command in make("released-programs")]
+
+
+def refusal(command: str, parts: str) -> str:
+    """Returns the error of a command that must fail."""
+    made = subprocess.run(["make", command, f"PARTS={parts}"], capture_output=True, text=True, check=False)
+    assert made.returncode != 0, made.stdout
+    return made.stderr
+
+
+def known_parts(command: str) -> list[str]:
+    """Returns the parts that a command offers in place of an unknown one."""
+    [parts] = re.findall(r"choose from: ([a-z -]+)", refusal(command, "unknown"))
+    return str(parts).split()
+
+
+@pytest.mark.usefixtures("target")
+def test_only_the_named_parts_run() -> None:
+    assert [command[-1] for command in make("bench", "PARTS=scan okvs") if command[0] == "cargo"] == ["scan", "okvs"]
+    assert make("ci-extras", "PARTS=go")[-1][0] == "check-go-worker.sh"
+    assert make("ci-extras") == [["lanes.sh", "extras"]]
+
+
+@pytest.mark.usefixtures("target")
+def test_a_part_that_fails_does_not_stop_the_next() -> None:
+    write_program(Path("tests/tools/check-go-worker.sh"), "exit 1")
+    refusal("ci-extras", "go year")
+    assert "long::year::" in (Path.home() / "log").read_text()
+
+
+@pytest.mark.usefixtures("target")
+@pytest.mark.parametrize(("command", "part"), [("bench", "okvs"), ("ci-extras", "go")])
+def test_a_misspelt_part_is_refused_before_anything_runs(command: str, part: str) -> None:
+    assert "there is no part 'brwoser'" in refusal(command, f"{part} brwoser")
+    assert {part, "browser"} < set(known_parts(command))
+    assert not (Path.home() / "log").exists()
+
+
+@pytest.mark.usefixtures("target")
+@pytest.mark.parametrize(("command", "prefix"), [("bench", "bench-run-"), ("ci-extras", "extra-")])
+def test_the_parts_that_are_offered_are_those_with_a_rule(command: str, prefix: str) -> None:
+    rules = [line.split(":")[0] for path in Path().glob("*/*.mk") for line in path.read_text().splitlines()]
+    targets = {name for rule in rules if rule.startswith(prefix) for name in rule.split()}
+    assert targets == {prefix + part for part in known_parts(command)}
+
+
+@pytest.mark.usefixtures("target")
+def test_the_second_tier_runs_every_part() -> None:
+    parts = known_parts("ci-extras")
+    write_program(Path.home() / "bin/make")
+    subprocess.run([ROOT / ".ci/lanes.sh", "extras"], check=True)
+    made = re.findall(r"\textra-([a-z-]+)\t", (Path.home() / "log").read_text())
+    assert sorted(made) == sorted(parts)
+
+
+@pytest.mark.usefixtures("target")
+def test_the_help_lists_at_most_fifty_commands() -> None:
+    assert 0 < subprocess.check_output(["make", "help-all"], text=True).count("\n  make ") <= 50
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-/** How `make bench-browser` judges its figures. */
+/** How `make bench PARTS=browser` judges its figures. */
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,4 +1,4 @@
-//! Encoding and decoding, on one thread. `make bench-release` notices if they become slower.
+//! Encoding and decoding, on one thread. `make bench PARTS=release` notices if they become slower.
 
 use std::num::NonZeroUsize;
 

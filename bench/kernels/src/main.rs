@@ -1,4 +1,4 @@
-//! `silhouette-bench`: benchmarks that run within one process. `make bench-okvs` and `make bench-pir` run it.
+//! `silhouette-bench`: benchmarks that run within one process. `make bench PARTS="okvs pir scan"` runs it.
 
 use std::path::PathBuf;
 

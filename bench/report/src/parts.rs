@@ -69,5 +69,5 @@ pub const PUBLISHED: [&str; 20] = [
 pub const DETAILS: &str = "details";
 /// Core numbers with a party for each vertex.
 pub const PARTIES: &str = "parties";
-/// The results of `make loadtest`.
+/// The results of `make bench PARTS=load`.
 pub const LOAD: &str = "load";

@@ -1,5 +1,4 @@
-//! `silhouette-bench-system`: measures clusters of real nodes on loopback, beside etcd. `make bench` and `make loadtest`
-//! run it.
+//! `silhouette-bench-system`: measures clusters of real nodes on loopback, beside etcd. `make bench` runs it.
 
 mod busy_cluster;
 mod check_costs;

@@ -43,7 +43,7 @@ const TRACED: &str = "SILHOUETTE_TRACED";
 const THREAD: &str = "thread ";
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "only release builds run in constant time: make test-constant-time")]
+#[cfg_attr(debug_assertions, ignore = "only release builds run in constant time: make ci-extras PARTS=constant-time")]
 fn no_secret_changes_which_instructions_run() {
     // On one processor: each step is a switch between both programs.
     let (this, mut one) = (Pid::from_raw(0), CpuSet::new());

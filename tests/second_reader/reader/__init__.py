@@ -15,6 +15,6 @@ Rust or TypeScript code. To keep it independent, change the specification first,
     retrieval   steps 5 and 6, and Downloads
     errors      What a reader must refuse
 
-It reads the kinds `hex` and `text`, and leaves out retries, caches, tokens, servers of Silhouette 0.5, and all that
-the specification makes optional. Do not use it for real keys: it neither runs in constant time nor erases secrets.
+It reads the kinds `hex` and `text`, and leaves out retries, caches, tokens, and all that the specification makes
+optional. Do not use it for real keys: it neither runs in constant time nor erases secrets.
 """

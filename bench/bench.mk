@@ -1,0 +1,85 @@
+# The parts of `make bench`, each of which is a target bench-run-PART. Included by the Makefile; see bench/README.md.
+
+BENCH_DEFAULT := release okvs pir scan system browser
+BENCH_OPTIONAL := rounds checks lists limits large mirrors readers load profile
+
+.PHONY: bench-builds $(addprefix bench-run-,$(BENCH_DEFAULT) $(BENCH_OPTIONAL))
+
+# All measurements go to one report; the manual's tables of performance are written from it.
+REPORT := $(TARGET)/bench/report.json
+KERNELS := $(CARGO) run --locked --release $(KERNELS_WORKSPACE) -- --report "$(REPORT)"
+CLUSTERS = $(CARGO) bench --locked --package silhouette-bench-system -- --report "$(REPORT)" $(if $(GRAPH),--graph "$$(realpath "$(GRAPH)")")
+
+# The number of keys in the large list.
+SIZE := 1e8
+
+# A new compiler builds the release again, so that both sides are optimised alike.
+OLD_BUILD = $(CACHE)/optimised/$(RELEASED_COMMIT)-$(word 2,$(shell rustc --version))
+BUILDS = "$(or $(OLD),$(OLD_BUILD))" "$(or $(NEW),$(BIN))"
+COMPARE_CHECKS = PYTHONPATH=tests/tools python3 bench/release/checks.py $(BUILDS) --report "$(REPORT)"
+# Cargo runs a benchmark in its package's folder, so the paths must be absolute.
+COMPARE_ROUNDS = new=$$(realpath "$(or $(NEW),$(BIN))") && old=$$(realpath "$(or $(OLD),$(OLD_BUILD))") && \
+	SILHOUETTE_BINARIES="$$new" $(CLUSTERS) last-release "$$old" "$$new"
+
+# This part includes the next two.
+bench-run-release: bench-builds
+	status=0; python3 bench/release/compare.py $(BUILDS) || status=$$?; $(COMPARE_ROUNDS) || status=$$?; \
+		$(COMPARE_CHECKS) && exit $$status
+
+bench-run-rounds: bench-builds
+	$(COMPARE_ROUNDS)
+
+bench-run-checks: SIZE := 1e6
+bench-run-checks: bench-builds
+	$(COMPARE_CHECKS) --keys $(SIZE)
+
+bench-builds:
+	@tools/setup.sh python3
+ifndef NEW
+	$(MAKE) build
+endif
+ifndef OLD
+	[ -x "$(OLD_BUILD)/silhouette-server" ] || \
+		tests/tools/build-released.sh --optimised $(RELEASED_COMMIT) "$(OLD_BUILD)" silhouettectl silhouette-graph silhouette-server
+endif
+
+bench-run-okvs bench-run-pir bench-run-scan: bench-run-%: setup
+	$(KERNELS) $*
+
+# This part includes the next five. The etcd that it compares with is always the pinned version.
+bench-run-system: build
+	@tools/setup.sh strace ip
+	@SILHOUETTE_PROGRAMS_FROM=go tools/get-programs.sh "$(SILHOUETTE_KUBERNETES)/pinned" etcd
+	$(CLUSTERS) all --etcd "$(SILHOUETTE_KUBERNETES)/pinned/etcd" --keys $(SIZE)
+
+bench-run-lists: build
+	@tools/setup.sh ip
+	$(CLUSTERS) domains; status=$$?; $(CLUSTERS) sizes && exit $$status
+
+bench-run-limits: build
+	@tools/setup.sh ip
+	$(CLUSTERS) limits
+
+bench-run-large: build
+	@tools/setup.sh ip
+	$(CLUSTERS) large-list --keys $(SIZE)
+
+bench-run-mirrors: build
+	$(CLUSTERS) crowds; status=$$?; $(CLUSTERS) mirrors && exit $$status
+
+bench-run-readers: build
+	$(CLUSTERS) readers
+
+bench-run-browser: build web
+	@tools/setup.sh chromium
+	PATH="$(BIN):$$PATH" node web/build/bench/main.js "$(REPORT)"
+
+bench-run-load: build
+	$(CLUSTERS) load $(LOAD)
+
+# Its figures go to a report of their own, since profiling slows the nodes down.
+bench-run-profile: REPORT := $(TARGET)/profile/report.json
+bench-run-profile: setup
+	@tools/setup.sh perf jeprof readelf
+	$(BUILD) --features silhouette-server/heap-profile
+	bench/profile.sh "$(TARGET)/profile" $(CLUSTERS) load $(LOAD)

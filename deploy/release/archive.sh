@@ -14,7 +14,7 @@ for program in "${programs[@]}"; do
     strip -o "$folder/bin/$program" "$compiled/$program"
 done
 install -m 755 "$checkout/operator/kubectl-silhouette" "$folder/bin"
-install -m 644 "$checkout/LICENSE" "$folder"
+install -m 644 "$checkout"/{CHANGELOG.md,LICENSE} "$folder"
 "$compiled/silhouettectl" man --dir "$folder/share/man/man1" >/dev/null
 cp -R "$checkout"/deploy/{hosting,systemd} "$folder"
 

@@ -155,7 +155,7 @@ for port in 7601 76{1,2,3}{1,2,3}; do
 done
 cd "$scratch"
 tar -xzf "$dist/$archive.tar.gz"
-for file in "${programs[@]/#/bin/}" LICENSE share/man/man1/silhouettectl.1 hosting/setup.sh systemd/silhouette.service; do
+for file in "${programs[@]/#/bin/}" CHANGELOG.md LICENSE share/man/man1/silhouettectl.1 hosting/setup.sh systemd/silhouette.service; do
     [ -s "$archive/$file" ] || fail "$archive.tar.gz lacks $file"
 done
 export PATH=$scratch/$archive/bin:$PATH

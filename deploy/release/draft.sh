@@ -19,4 +19,4 @@ rm "$scratch/release/SHA256SUMS"
 write_checksums "$scratch/release"
 
 cd "$checkout"
-gh release create "$tag" --draft --verify-tag --title "Silhouette $version" --generate-notes "$scratch"/release/*
+gh release create "$tag" --draft --verify-tag --title "Silhouette $version" --notes-file CHANGELOG.md "$scratch"/release/*

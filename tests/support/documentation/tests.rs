@@ -26,7 +26,7 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
         "make image",
         "it needs the reader's registry; make test-image runs the same scripts",
     ),
-    ("docs/operating/upgrading.md", "git worktree", "it takes half an hour, and `make bench-release` builds the same"),
+    ("docs/operating/upgrading.md", "git worktree", "it takes half an hour, and `make bench` builds the same"),
     ("docs/guides/own-computation.md", "make programs", "it takes minutes, and `make python` builds the same"),
     (
         "docs/guides/own-computation.md",
@@ -41,12 +41,16 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
     (
         "docs/reference/api.md",
         "cd deploy/examples/go",
-        "it needs the network for Go's modules; make test-go runs the same",
+        "it needs the network for Go's modules; make ci-extras PARTS=go runs the same",
     ),
-    ("docs/guides/checking-lists.md", "npm install", "it needs Node.js; make test-browser installs the package"),
+    (
+        "docs/guides/checking-lists.md",
+        "npm install",
+        "it needs Node.js; make ci-extras PARTS=browser installs the package",
+    ),
 ];
 
-/// `make test-hosting` runs the scripts of this page, which need a machine with systemd.
+/// `make ci-extras PARTS=hosting` runs the scripts of this page, which need a machine with systemd.
 const HOSTING_PAGE: &str = "docs/guides/hosting.md";
 
 /// The addresses below docs/ that the alerts, messages, help and charts of the last release name.
@@ -55,7 +59,8 @@ const RELEASED_ADDRESSES: &str = include_str!("released-addresses.txt");
 #[test]
 fn every_link_has_a_target() {
     let mut pages = Page::all().expect("the pages can be read");
-    let others = ["CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "kind/README.md", "python/README.md"];
+    let others =
+        ["CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "kind/README.md", "python/README.md"];
     let others = others.map(str::to_owned).into_iter();
     let of_charts = ["cluster", "operator"].map(|chart| format!("charts/silhouette-{chart}/README.md"));
     pages.extend(others.chain(of_charts).map(|name| Page::read(root().join(name)).expect("it can be read")));

@@ -24,8 +24,7 @@ struct Site {
 }
 
 impl Site {
-    /// A cluster at this cluster version, or at the latest one for 0.
-    async fn new(size: usize, version: u32) -> Result<Self> {
+    async fn new(size: usize) -> Result<Self> {
         let cluster = Cluster::unstarted(size, Configuration::short_times())?;
         let mut site = Self { certificates: Certificates::create(&cluster).await?, cluster };
         for index in 0..size {
@@ -38,7 +37,7 @@ impl Site {
         site.cluster.start_all().await?;
         site.cluster.call_with(Some(site.certificates.path("node1")));
         let (cluster_id, initial_members) = ("blue".to_owned(), u32::try_from(size)?);
-        let request = v1::BootstrapRequest { cluster_id, initial_members, version, ..v1::BootstrapRequest::default() };
+        let request = v1::BootstrapRequest { cluster_id, initial_members, ..v1::BootstrapRequest::default() };
         site.cluster.node(0).wire()?.cluster.bootstrap(request).await?;
         site.run("cluster create --cluster-id blue", Some("administrator")).await?.succeeded()?;
         site.cluster.all_ready().await?;
@@ -84,7 +83,7 @@ impl Site {
         Ok(accepted)
     }
 
-    /// Issues a worker's certificate, and renews it as release 0.2 did, without a record. Returns a copy of the first.
+    /// Issues a worker's certificate, and renews it, and removes the record of both. Returns a copy of the first.
     async fn unrecorded_copy(&self) -> Result<PathBuf> {
         self.manage("certificates create --client worker/gone --valid-for 20m").await?.succeeded()?;
         let laptop = self.copy("worker-gone", "laptop")?;
@@ -96,7 +95,7 @@ impl Site {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_holder_is_refused_by_every_node_until_it_gets_a_replacement() -> Result<()> {
-    let mut site = Site::new(3, 0).await?;
+    let mut site = Site::new(3).await?;
     let laptop = site.unrecorded_copy().await?;
     let present = site.certificates.path("worker-gone");
     ensure!(site.accepted(laptop.clone()).await? == [true; 3], "the copy does not work to begin with");
@@ -120,26 +119,24 @@ async fn a_revoked_holder_is_refused_by_every_node_until_it_gets_a_replacement()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn below_version_4_the_file_revokes_and_the_cluster_follows_after_its_upgrade() -> Result<()> {
-    let site = Site::new(1, 3).await?;
+async fn offline_the_file_revokes_and_the_cluster_follows_once_it_is_resent() -> Result<()> {
+    let site = Site::new(1).await?;
     let laptop = site.unrecorded_copy().await?;
     let present = site.certificates.path("worker-gone");
-    let refused = site.manage("certificates revoke worker-gone").await?;
-    ensure!(refused.code == 1 && refused.stdout.is_empty(), "{refused:?}");
-    for advice in ["only on nodes to which you copy", "release 0.2 has renewed", "cluster upgrade"] {
-        ensure!(refused.stderr.contains(advice), "{advice}: {refused:?}");
-    }
+    let revoked = site.manage("certificates revoke worker-gone --offline").await?;
+    ensure!(revoked.code == 0 && revoked.stderr.contains("holds only on those that have it"), "{revoked:?}");
+    ensure!(site.accepted(laptop.clone()).await? == [true], "the node has not got the file yet");
     site.deliver(&["node1"])?;
     eventually("the node refuses the recorded certificate", async || {
         ensure!(site.accepted(present.clone()).await? == [false]);
         Ok(())
     })
     .await?;
-    ensure!(site.accepted(laptop.clone()).await? == [true], "the warning about release 0.2 is wrong");
+    ensure!(site.accepted(laptop.clone()).await? == [false], "the file does not cover the unrecorded certificate");
 
     site.manage("certificates create worker-gone").await?.succeeded()?;
-    site.run("cluster upgrade --yes", Some("administrator")).await?.succeeded()?;
     site.manage("certificates revoke --resend").await?.succeeded()?;
+    all_report(&site.cluster, "it has applied the revocation", |tls| tls.revocations > 0).await?;
     ensure!(site.accepted(laptop).await? == [false] && site.accepted(present).await? == [true]);
     site.cluster.passed();
     Ok(())
@@ -147,7 +144,7 @@ async fn below_version_4_the_file_revokes_and_the_cluster_follows_after_its_upgr
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_administrator_can_revoke_its_own_certificate_and_go_on() -> Result<()> {
-    let site = Site::new(1, 0).await?;
+    let site = Site::new(1).await?;
     let lost = site.copy("administrator", "lost")?;
     let revoked = site.manage("certificates revoke administrator --yes").await?;
     ensure!(revoked.code == 0 && !revoked.stderr.contains("did not answer"), "{revoked:?}");
@@ -166,7 +163,7 @@ async fn the_administrator_can_revoke_its_own_certificate_and_go_on() -> Result<
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_is_revoked_without_a_folder() -> Result<()> {
-    let site = Site::new(1, 0).await?;
+    let site = Site::new(1).await?;
     let control = site.cluster.control();
     let reader = site.certificates.token(&control, "reader", &["--role", "reader"]).await?;
     let operator = site.certificates.token(&control, "operator", &["--role", "operator"]).await?;
@@ -184,7 +181,7 @@ async fn a_token_is_revoked_without_a_folder() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rotation_keeps_a_corporate_root_and_does_not_wait_for_a_revoked_node() -> Result<()> {
-    let mut site = Site::new(3, 0).await?;
+    let mut site = Site::new(3).await?;
     let read = |site: &Site, name: &str| fs::read_to_string(site.certificates.path(name));
     let corporate = Authority::create(&"corp".parse().ok().context("a name")?, std::time::Duration::from_hours(1))?;
     fs::write(site.certificates.path("ca.crt"), read(&site, "ca.crt")? + &corporate.certificate)?;
@@ -219,7 +216,7 @@ async fn a_rotation_keeps_a_corporate_root_and_does_not_wait_for_a_revoked_node(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mirror_without_a_role_gains_none_by_a_new_certificate() -> Result<()> {
-    let site = Site::new(1, 0).await?;
+    let site = Site::new(1).await?;
     let may_call = async || {
         let own = site.certificates.path("mirror-lists.example");
         let (authorities, own) = (own.join("ca.crt"), Some((own.join("tls.crt"), own.join("tls.key"))));

@@ -5,6 +5,7 @@ mod access;
 mod create;
 mod folder;
 mod holders;
+mod migration;
 mod record;
 mod revocation;
 mod revoke;

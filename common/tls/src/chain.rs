@@ -101,7 +101,7 @@ impl Chain {
             let name = match position {
                 0 => self.file.clone(),
                 _ if self.is_anchored && position + 1 == self.path.len() => {
-                    // Nodes report this name, and `silhouettectl` 0.3 recognises a CA by its first words, too.
+                    // Nodes report this name, and `ChainLink` in cluster.proto promises its first words.
                     format!("the authority {:?} of {}", link.subject, self.file)
                 }
                 _ => format!("the intermediate {:?} of {}", link.subject, self.file),

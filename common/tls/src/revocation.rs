@@ -29,13 +29,6 @@ pub enum Revocation {
 /// Longer than any host name, and than the URIs in use.
 const MAX_NAME_BYTES: usize = 512;
 
-impl Revocation {
-    /// Whether nodes of Silhouette 0.2 accept this entry in `access.yaml`.
-    pub const fn is_read_by_0_2(&self) -> bool {
-        matches!(self, Self::Id(_))
-    }
-}
-
 impl FromStr for Revocation {
     type Err = String;
 

@@ -10,7 +10,7 @@
 //! certs/a.example/            tls.crt and tls.key, with copies of ca.crt and access.yaml
 //! ```
 //!
-//! Release 0.2 wrote neither `rotation.json` nor `issued.jsonl`. Beside a company's authority, there is no `ca.key`.
+//! A folder may [lack](super::migration) `rotation.json` and `issued.jsonl`. Beside a company's authority, there is no `ca.key`.
 
 use std::{
     fs, io,

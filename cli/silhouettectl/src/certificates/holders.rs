@@ -76,11 +76,11 @@ impl<'a> Holders<'a> {
         recorded.cloned().chain(self.entry(name).and_then(|entry| self.unrecorded(entry))).collect()
     }
 
-    /// The line for a certificate that the record lacks, such as one of release 0.2.
+    /// The line for a certificate that the record lacks, such as one that another CA has issued.
     fn unrecorded(&self, Entry { name, certificate, .. }: &Entry) -> Option<IssuedCertificate> {
         let is_it =
             |issued: &IssuedCertificate| issued.name == *name && issued.fingerprint == certificate.fingerprint.as_str();
-        (!self.record.certificates().any(is_it)).then(|| IssuedCertificate { found: true, ..line(name, certificate) })
+        (!self.record.certificates().any(is_it)).then(|| line(name, certificate))
     }
 
     /// Whether this authority, or one that it has replaced, has issued the certificate. Others are never overwritten
@@ -176,6 +176,5 @@ fn line(name: &str, certificate: &Certificate) -> IssuedCertificate {
         fingerprint: certificate.fingerprint.to_string(),
         not_before: certificate.not_before,
         not_after: certificate.not_after,
-        found: false,
     }
 }

@@ -41,9 +41,6 @@ pub(crate) struct IssuedCertificate {
     pub(super) not_before: SystemTime,
     #[serde(with = "rfc3339")]
     pub(super) not_after: SystemTime,
-    /// Whether it was found in its directory later, so that the record may lack earlier ones of its holder.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) found: bool,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

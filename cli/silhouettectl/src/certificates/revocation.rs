@@ -7,9 +7,9 @@ use std::time::SystemTime;
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Client, Configuration, Feature, Reason};
+use silhouette_client::{Client, Reason};
 use silhouette_connection::with_flag_names;
-use silhouette_tls::Revocation;
+use silhouette_tls::{Revocation, Revocations};
 
 use super::{
     access::AccessFile,
@@ -55,19 +55,13 @@ pub(crate) struct Plan {
     pub(crate) targets: Vec<Target>,
     /// What follows from it, if the user has to confirm that.
     pub(crate) consequences: Vec<String>,
-    /// Holders that may have certificates whose fingerprints are not known.
-    pub(crate) partly_known: Vec<String>,
 }
 
-/// What is added to `access.yaml`.
+/// Whether the folder's files are written, or a change to them is only tried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Change {
-    /// Nothing: the ids are only tried.
     Check,
-    /// The ids. Nodes of release 0.2 would refuse the whole file for any other entry.
-    Ids,
-    /// All entries, once a cluster has replicated them and so has no such nodes.
-    All,
+    Write,
 }
 
 /// What a command has revoked.
@@ -110,7 +104,7 @@ impl Delivery {
         };
         if self.dry.dry_run {
             if let Some(client) = &client {
-                members(client).await?;
+                client.cluster().members().await?;
             }
             session.terminal.warn(&plan.consequences);
             report.happened.push_str(" (dry run)");
@@ -121,35 +115,21 @@ impl Delivery {
             session.confirm(&format!("revoking {}", report.objects.join(", ")), "this cannot be undone").await?;
         }
         if changed {
-            plan.change_folder(Change::Ids)?;
+            plan.change_folder(Change::Write)?;
         }
         let replicated = match &client {
             Some(client) => replicate(session, client, plan, &mut report).await,
             None => Ok(false),
         };
-        if report.replicated {
-            changed |= plan.change_folder(Change::All)?;
-        }
         if let Some(folder) = &plan.folder {
             let _lock = folder.lock();
             changed |= folder.copy_access()?;
         }
-        match replicated.inspect_err(|failure| session.terminal.warn(&plan.what_remains(failure))) {
-            Ok(is_new) => changed |= is_new,
-            // Not "the command would be refused": the files have changed.
-            Err(Failure::WouldBeRefused(problem)) => {
-                session.terminal.report(&problem);
-                return Ok(Exit::Refused);
-            }
-            Err(failure) => return Err(failure),
-        }
+        changed |= replicated.inspect_err(|failure| session.terminal.warn(&[plan.what_remains(failure)]))?;
         if !changed {
             "unchanged".clone_into(&mut report.happened);
         }
         report.show(session)?;
-        if self.offline {
-            session.terminal.warn(plan.gap().as_slice());
-        }
         session.terminal.report_step(plan.next_step(self.offline));
         Ok(session.exit_after(changed))
     }
@@ -179,17 +159,26 @@ impl Plan {
     fn check(&self, offline: bool) -> Result<(), Failure> {
         let is_ahead =
             |entry: &&Revocation| matches!(entry, Revocation::Holder { until, .. } if *until > SystemTime::now());
-        let lacks_ids = |target: &&Target| !target.entries.iter().any(Revocation::is_read_by_0_2);
         let problem = if let Some(entry) = self.entries().find(is_ahead) {
             format!("{entry} is in the future, and would also cover every replacement until then; times are in UTC")
         } else if offline && self.folder.is_none() {
             "--offline changes only certs/access.yaml, and there is none; see --dir".to_owned()
-        } else if let Some(target) = self.targets.iter().find(lacks_ids).filter(|_| offline) {
-            format!("{} is only sent to the cluster; leave out --offline", target.comment)
+        } else if self.revokes_every_node()? {
+            "this would revoke every node of the cluster; give them other certificates first".to_owned()
         } else {
             return Ok(());
         };
         Err(Failure::Usage(problem))
+    }
+
+    /// Whether the URI that all nodes share is revoked up to a time that covers each of them. The cluster refuses that too,
+    /// but only after the files have changed.
+    fn revokes_every_node(&self) -> Result<bool, Failure> {
+        let names_uri = |entry: &&Revocation| matches!(entry, Revocation::Holder { name, .. } if name.contains("://"));
+        let revoked: Revocations = self.entries().filter(names_uri).cloned().collect();
+        let Some(folder) = self.folder.as_ref().filter(|_| !revoked.is_empty()) else { return Ok(false) };
+        let mut nodes = folder.entries()?.into_iter().filter(|entry| entry.is_node).peekable();
+        Ok(nodes.peek().is_some() && nodes.all(|node| node.is_covered_by(&revoked)))
     }
 
     /// Adds entries to `access.yaml` and to the record. Returns whether any were missing.
@@ -197,12 +186,11 @@ impl Plan {
         let Some(folder) = &self.folder else { return Ok(false) };
         let _lock = folder.lock();
         let mut access = AccessFile::read(folder)?;
-        let ids = self.targets.iter().flat_map(|Target { entries, comment, .. }| {
-            let added = entries.iter().filter(|entry| change == Change::All || entry.is_read_by_0_2());
-            added.map(|entry| (entry.to_string(), comment.as_str()))
+        let commented = self.targets.iter().flat_map(|Target { entries, comment, .. }| {
+            entries.iter().map(|entry| (entry.to_string(), comment.as_str()))
         });
-        let writes = change != Change::Check;
-        let is_edited = access.revoke(ids)?;
+        let writes = change == Change::Write;
+        let is_edited = access.revoke(commented)?;
         let recorded: Vec<_> = Record::read(folder)?.revocations().collect();
         let entries: Vec<_> =
             self.entries().filter(|entry| !recorded.contains(entry)).map(ToString::to_string).collect();
@@ -214,19 +202,6 @@ impl Plan {
             Record::append(folder, &Event::Revocation { entries })?;
         }
         Ok(is_edited || is_new)
-    }
-
-    /// What `access.yaml` alone does not revoke.
-    fn gap(&self) -> Option<String> {
-        (!self.partly_known.is_empty()).then(|| {
-            format!(
-                "access.yaml does not cover any earlier certificates of {} that release 0.2 has renewed, since it kept \
-                 no record. To end those, run silhouettectl certificates revoke --resend at cluster version \
-                 {}, or replace the CA",
-                self.partly_known.join(", "),
-                Feature::ReplicatedRevocations.since()
-            )
-        })
     }
 
     fn next_step(&self, offline: bool) -> String {
@@ -244,14 +219,13 @@ impl Plan {
     }
 
     /// What holds and what remains to do, after the cluster has failed to confirm the revocation.
-    fn what_remains(&self, failure: &Failure) -> Vec<String> {
+    fn what_remains(&self, failure: &Failure) -> String {
         let Some(folder) = &self.folder else {
-            return vec!["the cluster has not confirmed the revocation, and no file has it".to_owned()];
+            return "the cluster has not confirmed the revocation, and no file has it".to_owned();
         };
         let has_no_administrator = read_holders(folder)
             .is_ok_and(|holders| holders.entry(ADMINISTRATOR).is_some_and(|own| holders.is_revoked(own)));
         let then = match failure {
-            Failure::WouldBeRefused(_) => "Until the cluster is upgraded, add --offline",
             // Repeating `revoke administrator` would revoke the new one, too.
             Failure::Call(error) if has_no_administrator && !error.is_retryable() => {
                 "The directory's administrator is revoked: run silhouettectl certificates create --client administrator, \
@@ -259,12 +233,11 @@ impl Plan {
             }
             _ => "Repeat the command to replicate it, or add --offline to do without",
         };
-        let held = format!(
+        format!(
             "the revocation is in {} and the nodes' directories next to it, but the cluster has not confirmed it; until \
              it does, count on it only on nodes to which you copy that file. {then}",
             folder.name_of("access.yaml")
-        );
-        [held].into_iter().chain(self.gap()).collect()
+        )
     }
 }
 
@@ -272,23 +245,10 @@ fn read_holders(folder: &Folder) -> Result<Holders<'_>, Failure> {
     Holders::read(folder, AccessFile::read(folder)?.revocations())
 }
 
-/// The members of a cluster that can replicate revocations.
-async fn members(client: &Client) -> Result<Configuration, Failure> {
-    let members = client.cluster().members().await?;
-    if !Feature::ReplicatedRevocations.is_in(members.version) {
-        return Err(Failure::WouldBeRefused(format!(
-            "the cluster is at version {}, and replicates revocations from version {} on; install 0.3 \
-             or later on every node, run silhouettectl cluster upgrade, and repeat the command",
-            members.version,
-            Feature::ReplicatedRevocations.since()
-        )));
-    }
-    Ok(members)
-}
-
 /// Sends the entries to the cluster, and warns of nodes on which they may not hold. Returns whether any was new.
 async fn replicate(session: &Session, client: &Client, plan: &Plan, report: &mut Report) -> Result<bool, Failure> {
-    let (cluster, members) = (client.cluster(), members(client).await?);
+    let cluster = client.cluster();
+    let members = cluster.members().await?;
     let changed = cluster.revoke(&report.entries).await?;
     report.replicated = true;
     let holders = plan.folder.as_ref().map(read_holders).transpose()?;

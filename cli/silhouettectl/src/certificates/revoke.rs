@@ -32,9 +32,9 @@ Examples:
   silhouettectl certificates revoke --resend",
     after_help = "\
 A name stands for every certificate that its holder was ever issued. The command
-adds their fingerprints to access.yaml and replicates the revocation in the
-cluster, which cannot be undone. It calls the nodes as the administrator of
---dir, unless you give other credentials. To let the holder in again, name it in
+adds them to access.yaml and replicates the revocation in the cluster, which
+cannot be undone. It calls the nodes as the administrator of --dir, unless you
+give other credentials. To let the holder in again, name it in
 `certificates create`."
 )]
 pub(crate) struct Revoke {
@@ -42,8 +42,7 @@ pub(crate) struct Revoke {
     /// became valid up to that time
     #[arg(value_name = "NAME", required_unless_present = "resend")]
     names: Vec<String>,
-    /// Send everything that was revoked with this directory to the cluster again, tokens too: after --offline, or after
-    /// `cluster upgrade`
+    /// Send everything that was revoked with this directory to the cluster again, tokens too, as after --offline
     #[arg(long, conflicts_with_all = ["names", "offline"])]
     resend: bool,
     #[command(flatten)]
@@ -77,7 +76,7 @@ impl Revoke {
         }
         for typed in &self.names {
             let target = match holder_name(&holders, typed) {
-                Some(name) => holder(session, &holders, &name, &mut plan.partly_known),
+                Some(name) => holder(session, &holders, &name),
                 None => typed_entry(typed, Some(&holders))?,
             };
             session.terminal.warn(unknown_name(typed, &access, &holders).as_slice());
@@ -108,7 +107,7 @@ fn unknown_name(typed: &str, access: &AccessFile, holders: &Holders<'_>) -> Opti
 }
 
 /// Every certificate that a holder has had.
-fn holder(session: &Session, holders: &Holders<'_>, name: &str, partly_known: &mut Vec<String>) -> Target {
+fn holder(session: &Session, holders: &Holders<'_>, name: &str) -> Target {
     let history = holders.history(name);
     let mut entries: Vec<_> = history.iter().map(|issued| Revocation::Id(issued.fingerprint.clone())).collect();
     let latest = history.iter().map(|issued| issued.not_before).max().unwrap_or(SystemTime::UNIX_EPOCH);
@@ -126,7 +125,6 @@ fn holder(session: &Session, holders: &Holders<'_>, name: &str, partly_known: &m
                 )]);
             } else {
                 entries.push(all);
-                partly_known.extend(history.iter().any(|issued| issued.found).then(|| name.to_owned()));
             }
         }
         None => session.terminal.warn(&[format!(

@@ -72,7 +72,7 @@ impl Rotate {
             Step::Issue => {
                 ("issue", "copy the directories to the nodes and callers; then repeat the command".to_owned())
             }
-            // The date shows a folder of 0.2 that only looked like one in the middle of a rotation.
+            // The date shows a folder without rotation.json that only looked like one in the middle of a rotation.
             Step::Finish => (
                 "finish",
                 format!(

@@ -15,6 +15,7 @@ use super::{
     access::AccessFile,
     folder::{AUTHORITY_VALID, Folder},
     holders::Holders,
+    migration::replaced_authority,
 };
 use crate::failure::Failure;
 
@@ -87,15 +88,15 @@ pub(super) struct Rotation {
 }
 
 impl Rotation {
-    /// Finds the next step. The keys must bear the recorded step out: files get restored from backups, and release 0.2
-    /// takes steps without recording them.
+    /// Finds the next step. The keys must bear the recorded step out: files get restored from backups, and the record
+    /// may be missing.
     pub(super) fn next(folder: &Folder) -> Result<Self, Failure> {
         let (authority, trusted) = (folder.authority()?, folder.trusted()?);
         let present = fingerprint(&authority);
         let next = folder.authority_of(NEXT_KEY).ok().as_ref().map(fingerprint);
         let state = State::read(folder)?.unwrap_or_else(|| {
             State::at_rest(
-                replaced_by_0_2(authority.certificate(), next.as_ref(), &trusted).unwrap_or(&present).to_owned(),
+                replaced_authority(authority.certificate(), next.as_ref(), &trusted).unwrap_or(&present).to_owned(),
             )
         });
         let begun = state.step.filter(|_| !state.complete);
@@ -145,20 +146,6 @@ impl Rotation {
     }
 }
 
-/// The authority that release 0.2 has replaced in its second step: one of the same cluster that is not younger than the
-/// present one. That step ends by moving the present one to the front of `ca.crt`, and removing the `next` key.
-fn replaced_by_0_2<'a>(present: &Certificate, next: Option<&String>, trusted: &'a [Certificate]) -> Option<&'a str> {
-    let candidates = match next {
-        None => &trusted[trusted.iter().position(|known| known == present)?..],
-        Some(next) if next == present.fingerprint.as_str() => trusted,
-        Some(_) => return None,
-    };
-    let is_old = |other: &&Certificate| {
-        other.subject == present.subject && other.not_before <= present.not_before && *other != present
-    };
-    candidates.iter().find(is_old).map(|old| old.fingerprint.as_str())
-}
-
 /// Removes the new authority of an earlier first step whose key is gone. It has issued nothing.
 fn forget_abandoned_successor(folder: &Folder) -> Result<(), Failure> {
     match State::read(folder)? {
@@ -189,7 +176,7 @@ fn issue(holders: &Holders<'_>, valid: Duration) -> Result<(), Failure> {
         }
     }
     folder.write_secret("ca.key", &folder.read(key_file)?)?;
-    // Release 0.2 and openssl take the first certificate for that of ca.key.
+    // openssl and `replaced_authority` take the first certificate for that of ca.key.
     let (new, others) = split_off(&folder.read("ca.crt")?, &fingerprint(&authority));
     folder.rewrite("ca.crt", format!("{new}{others}").as_bytes())?;
     folder.remove(NEXT_KEY)

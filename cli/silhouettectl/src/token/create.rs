@@ -3,7 +3,7 @@
 use std::{num::NonZeroU32, time::Duration};
 
 use clap::Args;
-use silhouette_tls::{Authority, Grant, GrantWithShare, Rights, Role, TokenKey, parse_memory, series_pattern};
+use silhouette_tls::{Authority, Grant, GrantWithShare, Rights, Role, TokenKey, series_pattern};
 
 use crate::{
     certificates::{AccessFile, Directory, Event, IssuedToken, Record, validity},
@@ -44,10 +44,10 @@ pub(crate) struct Create {
     /// Series that the caller may use, and no other rounds
     #[arg(long, value_name = "NAME,..", value_delimiter = ',', value_parser = series_pattern, group = "scope")]
     series: Option<Vec<String>>,
-    /// Memory that all rounds of --rounds or --series may reserve together, such as 512MiB; nodes of release 0.2 ignore it
-    #[arg(long, value_name = "SIZE", value_parser = parse_memory, requires = "scope")]
+    /// Memory that all rounds of --rounds or --series may reserve together, such as 512MiB
+    #[arg(long, value_name = "SIZE", value_parser = silhouette_memory::parse_size, requires = "scope")]
     memory: Option<u64>,
-    /// How many of these rounds may be open at a time; nodes before release 0.4 ignore it
+    /// How many of these rounds may be open at a time
     #[arg(long, value_name = "COUNT", requires = "scope")]
     open_rounds: Option<NonZeroU32>,
     /// How long the token is valid

@@ -21,8 +21,8 @@ Examples:
   silhouettectl token list
   silhouettectl token list -o json",
     after_help = "\
-The list has the tokens that were created with this directory, oldest first,
-except those of release 0.2. The tokens themselves are not kept."
+The list has the tokens that issued.jsonl in this directory records, oldest
+first. The tokens themselves are not kept."
 )]
 pub(crate) struct List {
     #[command(flatten)]

@@ -52,11 +52,13 @@ impl Revoke {
         let targets = self.ids.iter().map(|typed| target(typed, &record)).collect::<Result<_, _>>();
         let targets: Vec<Target> = targets.map_err(Failure::Usage)?;
         if let Some(folder) = &folder {
-            let unknown =
-                targets.iter().filter(|target| target.comment == UNRECORDED).map(|Target { object, .. }| {
-                    let record = folder.name_of("issued.jsonl");
-                    format!("{object} is not in {record}; check the id, unless it is from Kubernetes or release 0.2")
-                });
+            let is_unrecorded = |target: &&Target| matches!(&target.entries[..], [Revocation::Id(id)] if record.tokens().all(|token| token.id != *id));
+            let unknown = targets.iter().filter(is_unrecorded).map(|Target { object, .. }| {
+                let record = folder.name_of("issued.jsonl");
+                format!(
+                    "{object} is not in {record}; check the id, unless it is from Kubernetes or older than that file"
+                )
+            });
             session.terminal.warn(&unknown.collect::<Vec<_>>());
         }
         self.delivery.run(session, &Plan { folder, targets, ..Plan::default() }).await

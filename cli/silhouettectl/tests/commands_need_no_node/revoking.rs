@@ -1,6 +1,6 @@
 //! `certificates revoke` and `token revoke`, as far as they concern the folder.
 
-use std::{fs, os::unix::fs::symlink};
+use std::{fs, os::unix::fs::symlink, time::SystemTime};
 
 use serde_json::Value;
 use silhouette_tls::{Certificate, Policy, Revocation, Revocations};
@@ -35,7 +35,7 @@ impl Sandbox {
         previous
     }
 
-    /// Leaves the files that release 0.2 writes.
+    /// Removes the records of what was issued and rotated.
     fn forget(&self) {
         for file in ["issued.jsonl", "rotation.json"] {
             fs::remove_file(self.path(file)).expect(file);
@@ -58,7 +58,7 @@ fn a_name_revokes_every_certificate_of_its_holder_and_no_other() {
     assert!(copies.iter().all(|copy| revoked.covers_certificate(copy)));
     assert!(!revoked.covers_certificate(&sandbox.certificate("reader")));
     let text = String::from_utf8(sandbox.read("access.yaml")).expect("text");
-    assert!(!text.contains('@') && text.contains("# `closed`: reading /metrics"), "{text}");
+    assert!(text.contains("# `closed`: reading /metrics"), "{text}");
 
     let shown = sandbox.output("certificates show");
     let marked: Vec<_> = shown.lines().filter(|line| line.contains("<revoked>")).collect();
@@ -70,19 +70,17 @@ fn a_name_revokes_every_certificate_of_its_holder_and_no_other() {
 }
 
 #[test]
-fn the_cluster_is_sent_an_entry_for_certificates_that_release_0_2_has_not_recorded() {
+fn a_name_also_revokes_certificates_that_the_record_lacks() {
     for name in ["worker-w0", "node-1"] {
         let sandbox = with_worker();
         let unrecorded = sandbox.renew(name);
         sandbox.forget();
         let found = sandbox.renew(name);
-        let warned = sandbox.run(&[], &format!("certificates revoke {name} --offline --yes"));
-        assert!(String::from_utf8_lossy(&warned.stderr).contains("release 0.2 has renewed"), "{warned:?}");
-        let in_file = sandbox.revoked_on_nodes();
-        assert!(in_file.covers_certificate(&found) && !in_file.covers_certificate(&unrecorded));
-
-        let sent: Revocations = sandbox.revoke_offline(&format!("certificates revoke {name}")).into_iter().collect();
-        assert!(sent.covers_certificate(&unrecorded) && !sent.covers_certificate(&sandbox.certificate("node-2")));
+        let revoke = format!("certificates revoke {name} --yes");
+        let sent: Revocations = sandbox.revoke_offline(&revoke).into_iter().collect();
+        assert_eq!(sandbox.revoked_on_nodes(), sent);
+        assert!(sent.covers_certificate(&found) && sent.covers_certificate(&unrecorded));
+        assert!(!sent.covers_certificate(&sandbox.certificate("node-2")));
     }
 }
 
@@ -143,9 +141,9 @@ fn access_rules_keep_their_encoding_line_endings_and_link() {
         fs::remove_file(sandbox.path("access.yaml")).expect("removed");
         fs::write(sandbox.path("../rules.yaml"), encode(text)).expect("written");
         symlink("../rules.yaml", sandbox.path("access.yaml")).expect("linked");
-        sandbox.output("certificates revoke reader --offline");
+        let entries = sandbox.revoke_offline("certificates revoke reader");
         let reader = sandbox.certificate("reader");
-        let expected = format!("{text}- \"{}\"  # reader\r\n", reader.fingerprint);
+        let expected = format!("{text}- \"{}\"  # reader\r\n- \"{}\"  # reader\r\n", reader.fingerprint, entries[1]);
         assert_eq!(sandbox.read("../rules.yaml"), encode(&expected));
         assert!(sandbox.revoked_on_nodes().covers_certificate(&reader));
     }
@@ -160,7 +158,7 @@ fn bad_input_changes_nothing() {
     let fingerprint = sandbox.certificate("reader").fingerprint.to_string();
     let authority = Certificate::read_all("ca.crt", &sandbox.read("ca.crt")).expect("valid").remove(0).fingerprint;
     let files = || ["access.yaml", "issued.jsonl", "node-1/access.yaml"].map(|file| sandbox.read(file));
-    let before = files();
+    let (before, now) = (files(), humantime::format_rfc3339_seconds(SystemTime::now()));
     for (arguments, named) in [
         ("certificates revoke reader wroker-w0".to_owned(), "did you mean worker-w0?"),
         ("certificates revoke nobody".to_owned(), "see silhouettectl certificates show"),
@@ -168,7 +166,7 @@ fn bad_input_changes_nothing() {
         (format!("certificates revoke {token}"), "token revoke"),
         (format!("certificates revoke {authority} --yes"), "certificates rotate"),
         ("certificates revoke reader a.example@2999-01-01T00:00:00Z".to_owned(), "in the future"),
-        ("certificates revoke a.example@2020-01-01T00:00:00Z --offline".to_owned(), "leave out --offline"),
+        (format!("certificates revoke spiffe://silhouette/silhouette/node@{now} --yes"), "would revoke every node"),
         ("certificates revoke administrator".to_owned(), "create --client administrator"),
         ("certificates revoke node-1".to_owned(), "the cluster stops unless a majority remains"),
         ("certificates revoke reader --dir cert".to_owned(), "check --dir"),

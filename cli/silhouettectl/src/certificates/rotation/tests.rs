@@ -86,9 +86,8 @@ fn a_step_that_is_interrupted_at_any_write_is_finished_by_the_next_run() {
     }
 }
 
-/// Release 0.2 makes the same writes in the same order, except those of `rotation.json`.
 #[test]
-fn a_rotation_of_release_0_2_continues_wherever_it_has_stopped() {
+fn a_rotation_without_a_record_continues_wherever_it_has_stopped() {
     for done in 0..2 {
         for writes in 0.. {
             let ((_directory, folder), case) = (folder(), format!("step {done} after {writes} writes"));

@@ -286,11 +286,17 @@ impl Reconnect {
 
 /// The command's arguments.
 #[derive(Debug, Args)]
-#[command(before_help = "\
+#[command(
+    before_help = "\
 Examples:
   silhouettectl cluster upgrade --dry-run
   silhouettectl cluster upgrade
-  silhouettectl cluster upgrade --yes")]
+  silhouettectl cluster upgrade --yes",
+    after_help = "\
+The leader of a cluster below version 7 raises it to 7 by itself, and writes
+wait until then. To avoid that pause, run this command while all nodes still run
+Silhouette 0.9. Every member must answer, and support the new version."
+)]
 pub(crate) struct Upgrade {
     #[command(flatten)]
     dry: DryRun,
@@ -317,7 +323,7 @@ impl Upgrade {
         }
         if changed {
             let action = format!("raising cluster {} to version {version}", before.cluster);
-            let consequence = "afterwards no member can be downgraded to an earlier version of silhouette";
+            let consequence = "afterwards no member can be downgraded to a release that lacks this version";
             session.confirm(&action, consequence).await?;
             cluster.upgrade().await?;
         }

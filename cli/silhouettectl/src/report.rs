@@ -354,7 +354,12 @@ mod tests {
 
     #[test]
     fn redaction_removes_round_names_and_messages_that_may_contain_them() {
-        let check = Check { name: "rounds-held".to_owned(), ok: false, message: "does not hold levels-1".to_owned() };
+        let check = Check {
+            name: "rounds-held".to_owned(),
+            ok: false,
+            message: "does not hold levels-1".to_owned(),
+            reason: None,
+        };
         let mut node = NodeReport { rounds: vec![round()], checks: vec![check], ..NodeReport::default() };
         let text = |node: &NodeReport| serde_json::to_string(node).expect("serialises");
         assert!(text(&node).contains("levels-1"));

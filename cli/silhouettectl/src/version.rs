@@ -86,16 +86,16 @@ mod tests {
     fn a_server_that_does_not_answer_is_listed_with_the_reason() {
         let text = |text: &str| Some(text.to_owned());
         let versions = Versions {
-            client: Program { version: "0.1.0" },
+            client: Program { version: "1.0.0" },
             servers: vec![
-                Server { endpoint: "a:1".to_owned(), name: text("node-1"), version: text("0.2.0"), error: None },
+                Server { endpoint: "a:1".to_owned(), name: text("node-1"), version: text("1.1.0"), error: None },
                 Server { endpoint: "b:1".to_owned(), name: None, version: None, error: text("UNREACHABLE") },
             ],
         };
         let expected = "\
 NAME            ENDPOINT   VERSION
-silhouettectl   <none>     0.1.0
-node-1          a:1        0.2.0
+silhouettectl   <none>     1.0.0
+node-1          a:1        1.1.0
 <none>          b:1        UNREACHABLE
 ";
         assert_eq!(versions.table(false), expected);

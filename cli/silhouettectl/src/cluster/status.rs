@@ -12,7 +12,7 @@ pub(crate) use findings::{Finding, findings};
 use futures::future::join;
 use indicatif::BinaryBytes;
 use serde::Serialize;
-use silhouette_client::{Client, Error, MemberId, NodeStatus, Reason};
+use silhouette_client::{ChainLink, CheckReason, Client, Error, MemberId, NodeStatus, Reason};
 use silhouette_connection::with_flag_names;
 use silhouette_tls::Life;
 use tokio::time::timeout;
@@ -187,6 +187,8 @@ pub(crate) struct Answer {
     pub(crate) tls: Option<Tls>,
     /// How far each other member has replicated; empty unless the node leads.
     pub(crate) replication: Vec<Replication>,
+    /// The members that keep the node from raising the cluster's version; empty unless it leads.
+    pub(crate) upgrade_blocker_ids: Vec<u64>,
 }
 
 /// One of the checks that decide whether a node is ready.
@@ -195,6 +197,8 @@ pub(crate) struct Check {
     pub(crate) name: String,
     pub(crate) ok: bool,
     pub(crate) message: String,
+    #[serde(skip)]
+    pub(crate) reason: Option<CheckReason>,
 }
 
 /// A round whose data on a node is damaged. The node does not serve the damaged data.
@@ -221,7 +225,7 @@ pub(crate) struct Tls {
     pub(crate) problem: Option<String>,
     /// Those of its certificates, intermediates and authorities that have little of their time left.
     pub(crate) expiring: Vec<Expiring>,
-    /// The same on nodes with the same rules; null for Silhouette 0.2.
+    /// The same on nodes with the same rules.
     pub(crate) rules_digest: Option<String>,
     /// Number of replicated revocations that it has applied.
     pub(crate) revocations: u64,
@@ -238,6 +242,9 @@ pub(crate) struct Expiring {
     pub(crate) name: String,
     pub(crate) expires: String,
     pub(crate) has_expired: bool,
+    /// Whether it ends with the CA of the nodes, so that renewing a certificate does not help.
+    #[serde(skip)]
+    pub(crate) is_authority: bool,
 }
 
 /// How far a member has replicated, as its leader sees it.
@@ -352,6 +359,7 @@ impl From<NodeStatus> for Answer {
             degradations: status.degradations.into_iter().map(degradation).collect(),
             tls: status.tls.map(Tls::from),
             replication: status.replication.into_iter().map(replication).collect(),
+            upgrade_blocker_ids: status.upgrade_blockers.into_iter().map(MemberId::get).collect(),
         }
     }
 }
@@ -362,22 +370,9 @@ impl From<silhouette_client::TlsStatus> for Tls {
         let seconds =
             |time: SystemTime| time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs().cast_signed();
         let now = SystemTime::now();
-        let mut lives: Vec<_> = tls
-            .chain
-            .into_iter()
-            .map(|link| (link.name, Life { from: link.valid_from, until: link.expires }))
-            .collect();
-        if lives.is_empty() {
-            // Silhouette 0.2 reports only the end, so that only the number of days counts.
-            lives.push(("tls.crt".to_owned(), Life { from: SystemTime::UNIX_EPOCH, until: tls.certificate_expires }));
-        }
-        let expiring = lives.into_iter().filter(|(_, life)| life.ends_soon(now)).map(|(name, life)| Expiring {
-            name,
-            expires: humantime::format_rfc3339_seconds(life.until).to_string(),
-            has_expired: life.until < now,
-        });
+        let link = |link: ChainLink| (link.name, Life { from: link.valid_from, until: link.expires });
         Self {
-            expiring: expiring.collect(),
+            expiring: expiring(&tls.chain.into_iter().map(link).collect::<Vec<_>>(), now),
             rules_digest: tls.rules_digest,
             revocations: tls.revocations,
             revoked: tls.revoked,
@@ -392,9 +387,22 @@ impl From<silhouette_client::TlsStatus> for Tls {
     }
 }
 
+/// Those of a node's certificates that have little of their time left, given the name and the life of each.
+fn expiring(links: &[(String, Life)], now: SystemTime) -> Vec<Expiring> {
+    // The chain of tls.crt comes first, and ends with the CA. That of clients.crt may have the same CA.
+    let authority = links.iter().take_while(|(name, _)| name != "clients.crt").last().map(|(_, life)| life);
+    let describe = |(name, life): &(String, Life)| Expiring {
+        name: name.clone(),
+        expires: humantime::format_rfc3339_seconds(life.until).to_string(),
+        has_expired: life.until < now,
+        is_authority: Some(life) == authority,
+    };
+    links.iter().filter(|(_, life)| life.ends_soon(now)).map(describe).collect()
+}
+
 impl From<silhouette_client::Check> for Check {
     fn from(check: silhouette_client::Check) -> Self {
-        Self { name: check.name, ok: check.ok, message: check.message }
+        Self { name: check.name, ok: check.ok, message: check.message, reason: check.reason }
     }
 }
 
@@ -404,13 +412,14 @@ mod tests {
     use crate::cluster::members::{AddressesDocument, MemberDocument};
 
     fn node(member: u64, role: &str, failing: &[&str]) -> Node {
-        let check = |name: &&str| Check { name: (*name).to_owned(), ok: false, message: "a sentence".to_owned() };
+        let check =
+            |name: &&str| Check { name: (*name).to_owned(), ok: false, message: "a sentence".to_owned(), reason: None };
         let answer = Answer {
             instance_id: format!("{member:032x}"),
             cluster_id: Some("c1".to_owned()),
             member_id: Some(member),
             name: format!("node-{member}"),
-            version: "0.1.0".to_owned(),
+            version: "0.9.0".to_owned(),
             addresses: AddressesDocument::default(),
             role: role.to_owned(),
             term: 3,
@@ -435,6 +444,7 @@ mod tests {
             degradations: Vec::new(),
             tls: None,
             replication: Vec::new(),
+            upgrade_blocker_ids: Vec::new(),
         };
         let endpoint = format!("127.0.0.1:761{member}");
         Node { endpoint, ready: failing.is_empty(), answer: Some(answer), ..Node::default() }
@@ -452,7 +462,7 @@ mod tests {
             state: "voter".to_owned(),
             addresses: AddressesDocument::default(),
             replaces: None,
-            encoding_version: 1,
+            encoding_version: 7,
             memory_budget_bytes: 1 << 30,
         };
         ConfigurationDocument {
@@ -463,7 +473,7 @@ mod tests {
             joint: false,
             initial_members: 1,
             formed: true,
-            version: 1,
+            version: 7,
             upgrade: None,
             members: vec![voter(1), voter(2)],
         }
@@ -474,8 +484,8 @@ mod tests {
         let status = ClusterStatus::new([node(1, "leader", &[]), node(2, "voter", &["leader", "lag"]), silent()], None);
         let expected = "\
 ENDPOINT         MEMBER   VERSION   DISK      ROLE     TERM     INDEX    APPLIED   ROUNDS   ERRORS
-127.0.0.1:7611   1        0.1.0     1.50MiB   leader   3        41       40        2/3      <none>
-127.0.0.1:7612   2        0.1.0     1.50MiB   voter    3        41       40        2/3      leader,lag
+127.0.0.1:7611   1        0.9.0     1.50MiB   leader   3        41       40        2/3      <none>
+127.0.0.1:7612   2        0.9.0     1.50MiB   voter    3        41       40        2/3      leader,lag
 127.0.0.1:7613   <none>   <none>    <none>    <none>   <none>   <none>   <none>    <none>   UNREACHABLE
 ";
         assert!(status.table(false).starts_with(expected), "{}", status.table(false));
@@ -494,6 +504,27 @@ ENDPOINT         MEMBER   VERSION   DISK      ROLE     TERM     INDEX    APPLIED
         let mut stranger = node(2, "leader", &[]);
         stranger.answer.as_mut().expect("it answers").cluster_id = Some("c2".to_owned());
         assert_eq!(exit(vec![node(1, "leader", &[]), stranger]), Exit::Unhealthy);
+    }
+
+    #[test]
+    fn members_that_hold_up_the_version_make_the_cluster_unhealthy_and_are_in_the_document() {
+        let mut leader = node(1, "leader", &[]);
+        leader.answer.as_mut().expect("it answers").upgrade_blocker_ids = vec![2];
+        let known = ConfigurationDocument { version: 5, ..two_voters() };
+        let status = ClusterStatus::new([leader, node(2, "voter", &[])], Some(&known));
+        assert_eq!(status.exit(), Exit::Unhealthy);
+        let document = serde_json::to_value(status).expect("serialises");
+        assert_eq!(document["nodes"][0]["upgradeBlockerIds"], serde_json::json!([2]));
+        assert_eq!(document["findings"][0]["severity"], "error");
+    }
+
+    #[test]
+    fn the_ca_is_the_last_certificate_of_the_first_chain() {
+        let day = |number: u64| SystemTime::UNIX_EPOCH + Duration::from_hours(24 * number);
+        let links = [("tls.crt", 1), ("issuing", 2), ("root", 3), ("clients.crt", 4), ("public", 5), ("root again", 3)];
+        let links = links.map(|(name, end)| (name.to_owned(), Life { from: day(0), until: day(end) }));
+        let authorities = expiring(&links, day(9)).into_iter().filter(|link| link.is_authority).map(|link| link.name);
+        assert_eq!(authorities.collect::<Vec<_>>(), ["root", "root again"]);
     }
 
     #[test]

@@ -8,8 +8,8 @@ use silhouette_client::{Phase, Reason, Round, RoundSpec, Shape, Workers};
 
 use super::hashed_list::parts_with;
 use super::view::{
-    RoundDocument, absent_keys, downloads, encoding, name, on_conflict, on_deadline, plaintext, reserved_bytes,
-    value_length, value_type,
+    RoundDocument, absent_keys, downloads, encoding, name, on_conflict, on_deadline, plaintext, value_length,
+    value_type,
 };
 use crate::{
     failure::{Exit, Failure},
@@ -158,7 +158,7 @@ impl View for Description {
         fields.add("Age", &age(round.age()));
         fields.add("Workers", &format!("{}/{}", round.workers_published, round.workers_expected));
         fields.add("Capacity", &or_none(round.capacity));
-        fields.add("Reserved memory", &or_none(reserved_bytes(round).map(BinaryBytes)));
+        fields.add("Reserved memory", &BinaryBytes(round.reserved_bytes));
         fields.add("Encoding", &or_none(round.encoding_digest));
         fields.add("Reseals", &round.reseal);
         if let Some((list, parts)) = &self.parts {

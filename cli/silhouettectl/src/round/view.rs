@@ -5,8 +5,7 @@ use std::time::Duration;
 use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_client::{
-    AbsentKeys, Downloads, EncodingStatus, OnConflict, OnDeadline, Phase, Plaintext, Round, RoundSpec, ValueLength,
-    Workers,
+    AbsentKeys, Downloads, EncodingStatus, OnConflict, OnDeadline, Plaintext, Round, RoundSpec, ValueLength, Workers,
 };
 
 use super::hashed_list::HashedListDocument;
@@ -18,12 +17,6 @@ use crate::{
 /// A round's name with its kind, such as `round/r1`.
 pub(crate) fn name(round: &Round) -> String {
     format!("round/{}", round.id)
-}
-
-/// The memory that a round reserves on each node. Before cluster version 6, nodes send 0, which is true only of rounds that
-/// have failed or expired.
-pub(super) fn reserved_bytes(round: &Round) -> Option<u64> {
-    Some(round.reserved_bytes).filter(|bytes| *bytes > 0 || matches!(round.phase, Phase::Failed | Phase::Expired))
 }
 
 /// A round, as a document. Values that are not known yet are null; times are cluster time in milliseconds.
@@ -39,7 +32,7 @@ pub(crate) struct RoundDocument {
     workers_expected: u32,
     workers: Vec<WorkerDocument>,
     capacity: Option<u64>,
-    reserved_bytes: Option<u64>,
+    reserved_bytes: u64,
     encoding_digest: Option<String>,
     members: Vec<MemberDocument>,
     reseal: u32,
@@ -123,7 +116,7 @@ impl From<&Round> for RoundDocument {
             workers_expected: round.workers_expected,
             workers: workers.collect(),
             capacity: round.capacity,
-            reserved_bytes: reserved_bytes(round),
+            reserved_bytes: round.reserved_bytes,
             encoding_digest: round.encoding_digest.map(|digest| digest.to_string()),
             members: members.collect(),
             reseal: round.reseal,
@@ -180,7 +173,7 @@ pub(super) struct RoundRow {
     capacity: Option<u64>,
     values: String,
     uid: String,
-    reserved_bytes: Option<u64>,
+    reserved_bytes: u64,
     age: Duration,
     /// The round with the manifest, if this is a part of a list in several parts.
     pub(super) list: Option<String>,
@@ -196,7 +189,7 @@ impl From<&Round> for RoundRow {
             capacity: round.capacity,
             values: value_length(round.spec.value_length),
             uid: round.uid.to_string(),
-            reserved_bytes: reserved_bytes(round),
+            reserved_bytes: round.reserved_bytes,
             age: round.age(),
             list: None,
         }
@@ -219,7 +212,7 @@ impl RoundRow {
             format!("{}/{}", self.workers_published, self.workers_expected),
             or_none(self.capacity),
         ];
-        let reserved = or_none(self.reserved_bytes.map(|bytes| BinaryBytes(bytes).to_string().replace(' ', "")));
+        let reserved = BinaryBytes(self.reserved_bytes).to_string().replace(' ', "");
         let more = if wide { vec![self.values.clone(), self.uid.clone(), reserved] } else { vec![] };
         let list = has_parts.then(|| or_none(self.list.as_ref()));
         table.row(cells, list.into_iter().chain(more), age(self.age));
@@ -304,7 +297,7 @@ mod tests {
             capacity,
             values: value_length(ValueLength::UpTo(64)),
             uid: "00112233445566778899aabbccddeeff".to_owned(),
-            reserved_bytes: capacity.map(|_| 3 << 19),
+            reserved_bytes: 3 << 19,
             age: Duration::from_secs(200),
             list: None,
         }
@@ -328,7 +321,7 @@ r2         Open    3/8       <none>     3m20s
         let expected = "\
 NAME       PHASE   WORKERS   CAPACITY   VALUES   UID                                RESERVED   AGE
 levels/1   Ready   3/8       1024       <=64B    00112233445566778899aabbccddeeff   1.50MiB    3m20s
-r2         Open    3/8       <none>     <=64B    00112233445566778899aabbccddeeff   <none>     3m20s
+r2         Open    3/8       <none>     <=64B    00112233445566778899aabbccddeeff   1.50MiB    3m20s
 ";
         assert_eq!(render(true), expected);
     }

@@ -47,6 +47,9 @@ pub(crate) struct Finding {
     pub(crate) advice: String,
     /// The command to type.
     pub(crate) command: String,
+    /// Whether that command works only with a leader.
+    #[serde(skip)]
+    needs_leader: bool,
 }
 
 /// All problems, worst first.
@@ -60,7 +63,7 @@ pub(crate) fn findings(nodes: &[Node], configuration: Option<&ConfigurationDocum
     findings.extend(node::findings(&evidence));
     findings.extend(access::findings(&evidence));
     if !evidence.has_working_majority() {
-        findings.iter_mut().filter(|finding| finding.needs_leader()).for_each(|finding| finding.postpone(&evidence));
+        findings.iter_mut().filter(|finding| finding.needs_leader).for_each(|finding| finding.postpone(&evidence));
     }
     findings.sort_by_key(|finding| finding.severity);
     findings
@@ -72,18 +75,11 @@ impl Finding {
         self.severity == Severity::Error
     }
 
-    /// Whether its command works only with a leader.
-    fn needs_leader(&self) -> bool {
-        ["cluster add ", "cluster remove ", "cluster upgrade", "round "]
-            .iter()
-            .any(|command| self.command.contains(command))
-    }
-
     /// Replaces advice that cannot be followed without a majority.
     fn postpone(&mut self, evidence: &Evidence<'_>) {
         "keep its data directory, and first bring back a majority of the voters; if that is impossible, recover the cluster"
             .clone_into(&mut self.advice);
-        self.command = cluster::recovery(evidence);
+        (self.command, self.needs_leader) = (cluster::recovery(evidence), false);
     }
 
     /// The finding as text, with one line each for what was observed, why it matters, what to do, and the command.

@@ -26,6 +26,7 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
         matters,
         advice: advice.to_owned(),
         command: command.to_owned(),
+        needs_leader: false,
     };
     let Some(tls) = &answer.tls else {
         let finding = finding(
@@ -39,13 +40,16 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
     };
     if is_revoked(evidence, answer) {
         let member = answer.member_id.map_or_else(|| "ID".to_owned(), |member| member.to_string());
-        return vec![finding(
-            Severity::Error,
-            "its certificate is revoked".to_owned(),
-            "other nodes send it nothing, but it still has the earlier rounds, and clients still find it among the members",
-            "replace it with another node; if you still trust its machine, give it a new certificate instead",
-            &format!("silhouettectl cluster add HOST:PORT --replaces {member}"),
-        )];
+        return vec![Finding {
+            severity: Severity::Error,
+            object: node_name(node, answer),
+            seen: "its certificate is revoked".to_owned(),
+            matters: "other nodes send it nothing, but it still has the earlier rounds, and clients still find it among the members",
+            advice: "replace it with another node; if you still trust its machine, give it a new certificate instead"
+                .to_owned(),
+            command: format!("silhouettectl cluster add HOST:PORT --replaces {member}"),
+            needs_leader: true,
+        }];
     }
     let mut findings = Vec::new();
     for link in &tls.expiring {
@@ -57,11 +61,7 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
             format!("{name} {verb} at {}", link.expires),
             "once it has expired, clients and other nodes open no new connections to the node",
             "renew the certificates and copy the node's directory to it",
-            if link.name.starts_with("the authority") {
-                "silhouettectl certificates rotate"
-            } else {
-                "silhouettectl certificates create"
-            },
+            if link.is_authority { "silhouettectl certificates rotate" } else { "silhouettectl certificates create" },
         ));
     }
     if let Some(problem) = &tls.problem {

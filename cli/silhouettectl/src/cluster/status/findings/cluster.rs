@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use silhouette_proto::MINIMUM_VERSION;
+
 use super::{Evidence, Finding, Severity, list};
 use crate::cluster::{
     members::MemberDocument,
@@ -24,6 +26,7 @@ pub(super) fn overriding(evidence: &Evidence<'_>) -> Option<Finding> {
                 "pass the client addresses of running nodes, or start the nodes; each logs the address it listens on"
                     .to_owned(),
             command: "silhouettectl cluster status --endpoints HOST:PORT,HOST:PORT,HOST:PORT".to_owned(),
+            needs_leader: false,
         });
     }
     if evidence.configuration.is_none() && answers.all(|(_, answer)| answer.role == "uninitialised") {
@@ -46,6 +49,7 @@ pub(super) fn refuses(node: &Node) -> Option<Finding> {
         command: "silhouettectl cluster status --cacert certs/ca.crt --cert certs/administrator/tls.crt \
                   --key certs/administrator/tls.key"
             .to_owned(),
+        needs_leader: false,
     })
 }
 
@@ -74,6 +78,7 @@ fn no_cluster(evidence: &Evidence<'_>) -> Finding {
         matters: "rounds cannot be started without a cluster",
         advice,
         command,
+        needs_leader: false,
     }
 }
 
@@ -102,6 +107,7 @@ fn clusters_with_one_name(evidence: &Evidence<'_>) -> Option<Finding> {
                  nothing, and says which nodes to empty to get a single cluster"
             .to_owned(),
         command: command_to_create(id, evidence.nodes, size),
+        needs_leader: false,
     })
 }
 
@@ -119,6 +125,7 @@ pub(super) fn findings(evidence: &Evidence<'_>) -> impl Iterator<Item = Finding>
         even,
         at_risk,
         blocked,
+        upgrade_pending,
         versions,
         upgrade,
     ];
@@ -172,6 +179,7 @@ fn several_clusters(evidence: &Evidence<'_>) -> Option<Finding> {
         matters: "a command may reach either of them",
         advice: "pass endpoints of only one cluster".to_owned(),
         command: format!("silhouettectl cluster status --endpoints {endpoints}"),
+        needs_leader: false,
     })
 }
 
@@ -205,6 +213,7 @@ fn no_quorum(evidence: &Evidence<'_>) -> Option<Finding> {
         matters: "nothing can be started, published or sealed until a majority is back; Ready rounds can still be read",
         advice,
         command: if can_return { "silhouettectl cluster members".to_owned() } else { recovery(evidence) },
+        needs_leader: false,
     })
 }
 
@@ -227,6 +236,7 @@ fn moved(evidence: &Evidence<'_>) -> Option<Finding> {
         },
         advice: "send them the addresses of the others; once is enough".to_owned(),
         command: format!("silhouettectl cluster reconnect --endpoints {}", endpoints(members).join(",")),
+        needs_leader: false,
     })
 }
 
@@ -248,6 +258,7 @@ pub(super) fn waiting(evidence: &Evidence<'_>) -> Option<Finding> {
                  its first node is lost, empty the data directories of the others and create it again"
                 .to_owned(),
         command: "silhouettectl cluster status --endpoints HOST:PORT,HOST:PORT,HOST:PORT".to_owned(),
+        needs_leader: false,
     })
 }
 
@@ -274,6 +285,7 @@ fn behind_fence(evidence: &Evidence<'_>) -> Option<Finding> {
         matters: "nothing can be started, published or sealed until one of them has caught up and is elected",
         advice: advice.to_owned(),
         command: "silhouettectl cluster status".to_owned(),
+        needs_leader: false,
     })
 }
 
@@ -306,6 +318,7 @@ fn no_leader(evidence: &Evidence<'_>) -> Option<Finding> {
                  other's PEER-ADDR"
             .to_owned(),
         command: "silhouettectl cluster members".to_owned(),
+        needs_leader: false,
     })
 }
 
@@ -320,6 +333,7 @@ fn not_formed(evidence: &Evidence<'_>) -> Option<Finding> {
         matters: "no round can be started until all of them have joined",
         advice: "repeat the command that creates it; it continues where it stopped, or says what is wrong".to_owned(),
         command: creation(evidence),
+        needs_leader: false,
     })
 }
 
@@ -334,6 +348,7 @@ fn joint(evidence: &Evidence<'_>) -> Option<Finding> {
         advice: "it takes moments: check again; if it persists, a majority of the old or of the new voters is missing"
             .to_owned(),
         command: "silhouettectl cluster members".to_owned(),
+        needs_leader: false,
     })
 }
 
@@ -353,6 +368,7 @@ fn even(evidence: &Evidence<'_>) -> Option<Finding> {
         matters: "it tolerates no more failures than with one voter fewer, and each write waits for one more",
         advice: "add a node, or remove a member".to_owned(),
         command: "silhouettectl cluster add HOST:PORT".to_owned(),
+        needs_leader: true,
     })
 }
 
@@ -365,6 +381,7 @@ fn lost_rounds(evidence: &Evidence<'_>) -> impl Iterator<Item = Finding> {
                   a warning",
         advice: "check the members' disks, publish its content again, and then delete it".to_owned(),
         command: format!("silhouettectl round delete {id}"),
+        needs_leader: true,
     })
 }
 
@@ -378,6 +395,7 @@ fn at_risk(evidence: &Evidence<'_>) -> Option<Finding> {
         matters: "after the next failure there may be no node that can answer lookups in them",
         advice: "members fetch missing rounds by themselves; replace any member that is fenced".to_owned(),
         command: "silhouettectl round list".to_owned(),
+        needs_leader: true,
     })
 }
 
@@ -397,6 +415,28 @@ fn blocked(evidence: &Evidence<'_>) -> Option<Finding> {
                  by itself"
             .to_owned(),
         command: "silhouettectl round list -o wide".to_owned(),
+        needs_leader: true,
+    })
+}
+
+/// The leader cannot raise the cluster to the lowest version at which it accepts writes.
+fn upgrade_pending(evidence: &Evidence<'_>) -> Option<Finding> {
+    let version = evidence.configuration.map(|known| known.version).filter(|version| *version < MINIMUM_VERSION)?;
+    let members = match &evidence.leader()?.upgrade_blocker_ids[..] {
+        [] => return None,
+        [member] => format!("member {member}"),
+        members => format!("members {}", list(members)),
+    };
+    Some(Finding {
+        severity: Severity::Error,
+        object: name(evidence),
+        seen: format!("it has version {version}, and cannot be raised to {MINIMUM_VERSION} because of {members}"),
+        matters: "writes wait until the version is raised; Ready rounds can still be read",
+        advice: "start each such member if it is down, update it if it runs an old release, or remove it with cluster \
+                 remove; the leader then raises the version by itself"
+            .to_owned(),
+        command: "silhouettectl version".to_owned(),
+        needs_leader: false,
     })
 }
 
@@ -404,7 +444,7 @@ fn versions(evidence: &Evidence<'_>) -> Option<Finding> {
     let versions = running(evidence);
     let upgrade = evidence.configuration.and_then(|known| known.upgrade.as_ref());
     let late = upgrade.map(|upgrade| &upgrade.waits_for).filter(|members| !members.is_empty());
-    (versions.len() > 1).then(|| Finding {
+    (versions.len() > 1 && upgrade_pending(evidence).is_none()).then(|| Finding {
         severity: Severity::Warning,
         object: name(evidence),
         seen: format!("its nodes run different versions: {}", list(&versions)),
@@ -416,6 +456,7 @@ fn versions(evidence: &Evidence<'_>) -> Option<Finding> {
             None => "finish the update, one node at a time".to_owned(),
         },
         command: "silhouettectl version".to_owned(),
+        needs_leader: false,
     })
 }
 
@@ -428,15 +469,27 @@ fn upgrade(evidence: &Evidence<'_>) -> Option<Finding> {
     let known = evidence.configuration?;
     let upgrade = known.upgrade.as_ref().filter(|upgrade| upgrade.waits_for.is_empty())?;
     // An unfinished update has to be finished first.
-    if running(evidence).len() > 1 {
+    if running(evidence).len() > 1 || upgrade_pending(evidence).is_some() {
         return None;
     }
+    let (matters, advice) = if known.version < MINIMUM_VERSION {
+        (
+            "a leader that runs this release accepts no writes at such a low version",
+            "such a leader raises the version by itself within seconds; under an earlier one, raise it before you update",
+        )
+    } else {
+        (
+            "it does not use the newer version's features yet, so that members can still be downgraded",
+            "raise its version once you are sure that no member needs to be downgraded",
+        )
+    };
     Some(Finding {
         severity: Severity::Warning,
         object: name(evidence),
         seen: format!("it has version {}, and all of its members support version {}", known.version, upgrade.version),
-        matters: "it does not use the newer version's features yet, so that members can still be downgraded",
-        advice: "raise its version once you are sure that no member needs to be downgraded".to_owned(),
+        matters,
+        advice: advice.to_owned(),
         command: "silhouettectl cluster upgrade".to_owned(),
+        needs_leader: true,
     })
 }

@@ -19,6 +19,7 @@ pub(crate) fn expiring_lists(series: &BTreeMap<String, Vec<Round>>, now: SystemT
             matters: "once it has expired, readers who have the public key get errors instead of verdicts",
             advice: "find out why its publishing job fails, and publish the list again".to_owned(),
             command: "silhouettectl series list".to_owned(),
+            needs_leader: false,
         })
     };
     series.iter().filter_map(of_series).collect()

@@ -82,6 +82,7 @@ fn starting(node: &Node) -> Finding {
         matters: "it does not take part until its storage is open",
         advice: "wait for it; a large log takes a while".to_owned(),
         command: "silhouettectl cluster status".to_owned(),
+        needs_leader: false,
     }
 }
 
@@ -97,6 +98,7 @@ fn unknown(node: &Node) -> Finding {
         matters: "commands may try it first and lose time before they try another node",
         advice: "start the node, or leave the address out of --endpoints".to_owned(),
         command: "silhouettectl cluster members".to_owned(),
+        needs_leader: false,
     }
 }
 
@@ -130,6 +132,7 @@ fn does_not_answer(evidence: &Evidence<'_>, member: &MemberDocument, why: Option
         },
         advice,
         command,
+        needs_leader: evidence.has_quorum() && (votes || evidence.is_formed()),
     }
 }
 
@@ -172,6 +175,7 @@ fn lost(evidence: &Evidence<'_>, member: &MemberDocument, successor: &Answer) ->
         matters: if votes { tolerance(evidence, member) } else { "it will never vote" },
         advice,
         command,
+        needs_leader: true,
     })
 }
 
@@ -186,6 +190,7 @@ fn misdirects(member: &MemberDocument) -> Finding {
         matters: "clients that are directed to it reach the other node",
         advice: "restart it with an --advertise-client-addr at which clients can reach it".to_owned(),
         command: "silhouettectl cluster members".to_owned(),
+        needs_leader: false,
     }
 }
 
@@ -240,6 +245,7 @@ fn does_not_vote(evidence: &Evidence<'_>, member: &MemberDocument) -> Option<Fin
         } else {
             creation(evidence)
         },
+        needs_leader: evidence.is_formed(),
     })
 }
 
@@ -266,6 +272,7 @@ fn cut_off(member: &MemberDocument) -> Finding {
         matters: "its vote does not count while it is cut off",
         advice: format!("check that members can reach each other's PEER-ADDR; its own is {}", member.addresses.peer),
         command: "silhouettectl cluster members".to_owned(),
+        needs_leader: false,
     }
 }
 
@@ -277,6 +284,7 @@ fn lags(member: &MemberDocument, behind: u64) -> Finding {
         matters: "it cannot lead, and if other members fail before it has caught up, writes wait for it",
         advice: "it catches up by itself; if the number does not fall, its disk or network is too slow".to_owned(),
         command: format!("curl -s http://{}/metrics | grep wal_fsync", member.addresses.http),
+        needs_leader: false,
     }
 }
 
@@ -288,5 +296,6 @@ fn fetches(member: &MemberDocument, replication: &Replication) -> Finding {
         matters: "only other members can answer lookups in these rounds",
         advice: "it fetches or encodes them by itself; if the number does not fall, see its log".to_owned(),
         command: "silhouettectl round list".to_owned(),
+        needs_leader: true,
     }
 }

@@ -1,6 +1,7 @@
 //! Finds problems that nodes report about themselves.
 
 use indicatif::BinaryBytes;
+use silhouette_client::CheckReason;
 
 use super::{
     Evidence, Finding, Severity,
@@ -36,22 +37,24 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
 
 /// A finding about a node that does not take part in the cluster.
 fn not_taking_part(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Option<Finding> {
-    let finding = |seen: String, advice: &str, command: String| Finding {
+    let finding = |seen: String, advice: &str, (command, needs_leader)| Finding {
         severity: Severity::Error,
         object: node_name(node, answer),
         seen,
         matters: "it does not serve any requests",
         advice: advice.to_owned(),
         command,
+        needs_leader,
     };
-    let members = || "silhouettectl cluster members".to_owned();
+    let members = || ("silhouettectl cluster members".to_owned(), false);
+    let add = |arguments: &str| (format!("silhouettectl cluster add {arguments}"), true);
     match answer.role.as_str() {
         "uninitialised" | "joining" if !evidence.is_formed() => None,
         "uninitialised" => Some(match replaced_by(evidence, node) {
             Some(lost) if evidence.has_quorum() => finding(
                 format!("its disk is empty, but its address is that of member {}", lost.member_id),
                 "if the disk of that member is lost, replace the member with this node; otherwise mount the right disk",
-                format!("silhouettectl cluster add {} --replaces {}", node.endpoint, lost.member_id),
+                add(&format!("{} --replaces {}", node.endpoint, lost.member_id)),
             ),
             Some(lost) => finding(
                 format!("its disk is empty, but its address is that of member {}", lost.member_id),
@@ -61,13 +64,13 @@ fn not_taking_part(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Opt
             None => finding(
                 "it does not belong to a cluster".to_owned(),
                 "add it; if that would make the number of voters even, add another node with it",
-                format!("silhouettectl cluster add {}", nodes_to_add(evidence, node).join(" ")),
+                add(&nodes_to_add(evidence, node).join(" ")),
             ),
         }),
         "joining" if !evidence.lists(answer) && waiting(evidence).is_none() => Some(finding(
             "it has a member id, but has not heard from a leader yet".to_owned(),
             "repeat the command that added it",
-            format!("silhouettectl cluster add {}", node.endpoint),
+            add(&node.endpoint),
         )),
         _ if was_removed(evidence, answer) => Some(finding(
             "it was removed from its cluster".to_owned(),
@@ -131,15 +134,16 @@ fn needs_own_finding(evidence: &Evidence<'_>, answer: &Answer, check: &str) -> b
 }
 
 /// The finding for a failing check: why it matters, what to do, and the command. A check that this version does not
-/// know gets a general one.
+/// know gets a general one, and so does a check without a reason, whose advice must not destroy anything.
 fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) -> Finding {
-    let status = || "silhouettectl cluster status".to_owned();
-    let scrape = |name: &str| format!("curl -s http://{}/metrics | grep {name}", answer.addresses.http);
-    let (matters, advice, command) = match check.name.as_str() {
+    let without_leader = |command: &str| (command.to_owned(), false);
+    let status = || without_leader("silhouettectl cluster status");
+    let replacement = || (replace(answer), true);
+    let (matters, advice, (command, needs_leader)) = match check.name.as_str() {
         "leader" => (
             "it applies no writes, and load balancers send it no requests",
             "other members have a leader: check that members can reach each other's PEER-ADDR",
-            "silhouettectl cluster members".to_owned(),
+            without_leader("silhouettectl cluster members"),
         ),
         "caught-up" => (
             "load balancers send it no requests until it has caught up",
@@ -149,9 +153,9 @@ fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) 
         "apply-lag" => (
             "its answers are out of date, and load balancers send it no requests",
             "it catches up by itself; if it does not, its disk is too slow or its CPUs are overloaded",
-            scrape("wal_fsync"),
+            without_leader(&format!("curl -s http://{}/metrics | grep wal_fsync", answer.addresses.http)),
         ),
-        "rounds-held" if check.message.contains("cannot read") => (
+        "rounds-held" if check.reason == Some(CheckReason::FilesUnreadable) => (
             "only other members can answer lookups in these rounds",
             "its files are kept: remove the cause, and it serves them again by itself; if it was once started as another user, \
              give its data directory back to its own user with chown -R",
@@ -160,46 +164,47 @@ fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) 
         "rounds-held" => (
             "only other members can answer lookups in these rounds",
             "it fetches them from other members by itself; if it does not, see its log",
-            "silhouettectl round list".to_owned(),
+            ("silhouettectl round list".to_owned(), true),
         ),
-        "disk" if check.message.contains("lost synced writes") => (
+        "disk" if check.reason == Some(CheckReason::LostWrites) => (
             "it has stopped serving, and such a disk can make the cluster lose acknowledged pairs",
             "if it runs on a copy of its data directory, start it on the original; otherwise replace it with a new node \
              whose disk honours flushes, and check the disks of the other nodes",
-            replace(answer),
+            replacement(),
         ),
-        "disk" if check.message.contains("is ahead of its leader") => (
+        "disk" if check.reason == Some(CheckReason::AheadOfLeader) => (
             "it has stopped serving, and has writes that other members lack",
             "to keep those writes, empty the other nodes and run cluster recover, which loses what was written since the \
              restore; to give them up, replace this member with a new, empty node",
-            replace(answer),
+            replacement(),
         ),
-        "disk" if check.message.contains("is a copy of a running member") => (
+        "disk" if check.reason == Some(CheckReason::CopyOfRunningMember) => (
             "it serves nothing, so that it cannot disturb the cluster of its original",
             "to make a separate cluster of it, keep one copy, empty the others, and recover; otherwise stop it and delete the copy",
-            recovery(evidence),
+            without_leader(&recovery(evidence)),
         ),
-        "disk" if check.message.contains("was moved, unmounted or replaced") => (
+        "disk" if check.reason == Some(CheckReason::DirectoryMoved) => (
             "it has stopped serving, so that its data is not split between two directories",
             "put the original back, and the node restarts by itself; or stop the node, and point --data-dir at the original; \
              if the original was deleted, as by a move to another file system, replace the member with a new, empty node, \
              or rebuild the cluster if it has no other",
             status(),
         ),
-        "disk" if check.message.contains("Too many open files") => (
+        "disk" if check.reason == Some(CheckReason::TooManyOpenFiles) => (
             "it cannot serve while it cannot open files",
             "raise its limit on open files (ulimit -Hn), or that of its machine; it then returns by itself",
             status(),
         ),
         "disk" => (
             "it has stopped serving and does not lead",
-            "free space or repair the file system of its data directory; unless its data is damaged, it then returns by itself",
-            "df -h".to_owned(),
+            "unless the message above says otherwise, free space or repair the file system of its data directory; if its data \
+             is sound, it then returns by itself",
+            without_leader("df -h"),
         ),
         "not-fenced" => (
             "it has fenced itself and stopped serving, so that it cannot give wrong answers",
             "replace it with a new, empty node, and keep its disk for inspection",
-            replace(answer),
+            replacement(),
         ),
         "not-draining" => (
             "load balancers no longer send it requests",
@@ -209,7 +214,7 @@ fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) 
         _ => (
             "load balancers send it no requests",
             "see its own report of failing checks",
-            format!("curl -s 'http://{}/readyz?verbose'", answer.addresses.http),
+            without_leader(&format!("curl -s 'http://{}/readyz?verbose'", answer.addresses.http)),
         ),
     };
     Finding {
@@ -219,6 +224,7 @@ fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) 
         matters,
         advice: advice.to_owned(),
         command,
+        needs_leader,
     }
 }
 
@@ -247,6 +253,7 @@ fn damaged_storage(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Opt
         matters: "it serves from memory, and the cluster is lost if a majority cannot start again",
         advice: advice.to_owned(),
         command,
+        needs_leader: true,
     })
 }
 
@@ -258,6 +265,7 @@ fn damaged(node: &Node, answer: &Answer, degradation: &Degradation) -> Finding {
         matters: "it does not serve the damaged data; other members still serve the round",
         advice: "it repairs itself; if this happens again, its disk or memory is failing: replace the node".to_owned(),
         command: format!("silhouettectl round describe {}", degradation.round_id),
+        needs_leader: true,
     }
 }
 
@@ -270,5 +278,6 @@ fn nearly_full(node: &Node, answer: &Answer) -> Option<Finding> {
         matters: "a node whose disk is full stops serving and leading",
         advice: "free up space, enlarge the file system, or delete rounds that are no longer needed".to_owned(),
         command: "silhouettectl round list".to_owned(),
+        needs_leader: true,
     })
 }

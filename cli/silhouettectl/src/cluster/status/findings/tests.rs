@@ -1,6 +1,6 @@
 //! Tests each finding with the state that causes it.
 
-use silhouette_client::Reason;
+use silhouette_client::{CheckReason, Reason};
 
 use super::*;
 use crate::cluster::{
@@ -21,7 +21,7 @@ fn node(member: u64) -> Node {
         cluster_id: Some("c1".to_owned()),
         member_id: Some(member),
         name: format!("node-{member}"),
-        version: "0.1.0".to_owned(),
+        version: "1.0.0".to_owned(),
         addresses: addresses(member),
         role: if member == 1 { "leader" } else { "voter" }.to_owned(),
         term: 3,
@@ -46,6 +46,7 @@ fn node(member: u64) -> Node {
         degradations: Vec::new(),
         tls: None,
         replication: if member == 1 { others.map(|other| replication(other, true)).collect() } else { Vec::new() },
+        upgrade_blocker_ids: Vec::new(),
     };
     Node { endpoint: addresses(member).client, ready: true, answer: Some(answer), ..Node::default() }
 }
@@ -67,9 +68,12 @@ fn with(member: u64, change: impl FnOnce(&mut Answer)) -> Node {
     node
 }
 
+fn failed_check(name: &str, reason: Option<CheckReason>) -> Check {
+    Check { name: name.to_owned(), ok: false, message: "a sentence".to_owned(), reason }
+}
+
 fn failing(member: u64, check: &str) -> Node {
-    let check = Check { name: check.to_owned(), ok: false, message: "a sentence".to_owned() };
-    Node { ready: false, ..with(member, |answer| answer.checks.push(check)) }
+    Node { ready: false, ..with(member, |answer| answer.checks.push(failed_check(check, None))) }
 }
 
 /// A node with an empty disk where a member was.
@@ -110,7 +114,7 @@ fn configuration() -> ConfigurationDocument {
         state: "voter".to_owned(),
         addresses: addresses(member_id),
         replaces: None,
-        encoding_version: 1,
+        encoding_version: 7,
         memory_budget_bytes: 1 << 30,
     };
     ConfigurationDocument {
@@ -121,10 +125,21 @@ fn configuration() -> ConfigurationDocument {
         joint: false,
         initial_members: 3,
         formed: true,
-        version: 1,
+        version: 7,
         upgrade: None,
         members: (1..=3).map(member).collect(),
     }
+}
+
+/// The findings, each of which must know whether its command needs a leader.
+fn findings(nodes: &[Node], configuration: Option<&ConfigurationDocument>) -> Vec<Finding> {
+    let found = super::findings(nodes, configuration);
+    for finding in &found {
+        let through_leader = ["cluster add ", "cluster remove ", "cluster upgrade", "round "];
+        let needs_leader = through_leader.iter().any(|command| finding.command.contains(command));
+        assert_eq!(finding.needs_leader, needs_leader, "{finding:?}");
+    }
+    found
 }
 
 fn findings_of(nodes: &[Node]) -> Vec<Finding> {
@@ -161,7 +176,7 @@ fn a_silent_member_is_reported_with_the_effect_of_another_failure() {
 fn a_lost_majority_is_reported_first_and_the_missing_leader_is_not() {
     let alone = with(2, |answer| answer.leader_id = None);
     let mut alone = Node { ready: false, ..alone };
-    let leaderless = Check { name: "leader".to_owned(), ok: false, message: String::new() };
+    let leaderless = failed_check("leader", None);
     alone.answer.as_mut().expect("it answers").checks.push(leaderless);
     let findings = findings_of(&[silent(1), alone, silent(3)]);
     let objects: Vec<_> = findings.iter().map(|finding| finding.object.as_str()).collect();
@@ -369,8 +384,8 @@ fn each_failing_check_says_why_it_matters_and_what_to_type() {
 
 #[test]
 fn a_disk_that_has_lost_synced_writes_is_to_be_replaced() {
-    let check = Check { name: "disk".to_owned(), ok: false, message: "its disk has lost synced writes".to_owned() };
-    let consequence = Check { name: "leader".to_owned(), ok: false, message: "no leader is known".to_owned() };
+    let check = failed_check("disk", Some(CheckReason::LostWrites));
+    let consequence = failed_check("leader", None);
     let lossy = Node { ready: false, ..with(2, |answer| answer.checks.extend([check, consequence])) };
     assert_eq!(
         only(findings_of(&[node(1), lossy, node(3)])).command,
@@ -379,10 +394,28 @@ fn a_disk_that_has_lost_synced_writes_is_to_be_replaced() {
 }
 
 #[test]
+fn advice_follows_the_reason_of_a_check_and_not_its_message() {
+    for (name, reason, advice) in [
+        ("disk", Some(CheckReason::AheadOfLeader), "to keep those writes"),
+        ("disk", Some(CheckReason::CopyOfRunningMember), "keep one copy"),
+        ("disk", Some(CheckReason::DirectoryMoved), "put the original back"),
+        ("disk", Some(CheckReason::TooManyOpenFiles), "ulimit"),
+        ("disk", None, "repair the file system"),
+        ("rounds-held", Some(CheckReason::FilesUnreadable), "its files are kept"),
+        ("rounds-held", None, "it fetches them"),
+    ] {
+        let check =
+            Check { message: "it has lost synced writes, and cannot read".to_owned(), ..failed_check(name, reason) };
+        let finding = only(findings_of(&[node(1), with(2, |answer| answer.checks.push(check)), node(3)]));
+        assert!(finding.advice.contains(advice), "{finding:?}");
+    }
+}
+
+#[test]
 fn members_that_have_stopped_are_not_to_be_replaced_without_a_majority() {
     let ahead = |member| {
         let mut node = leaderless(member);
-        let check = Check { name: "disk".to_owned(), ok: false, message: "it is ahead of its leader".to_owned() };
+        let check = failed_check("disk", Some(CheckReason::AheadOfLeader));
         node.answer.as_mut().expect("it answers").checks.push(check);
         node
     };
@@ -463,17 +496,37 @@ fn problems_of_the_configuration_are_reported() {
 fn a_later_version_is_reported_with_the_members_that_it_waits_for() {
     let nodes = |second: &str| [node(1), with(2, |answer| second.clone_into(&mut answer.version)), node(3)];
     let known = |waits_for| ConfigurationDocument {
-        upgrade: Some(UpgradeDocument { version: 2, waits_for }),
+        upgrade: Some(UpgradeDocument { version: 8, waits_for }),
         ..configuration()
     };
-    let waiting = only(findings(&nodes("0.2.0"), Some(&known(vec![1, 3]))));
+    let waiting = only(findings(&nodes("1.1.0"), Some(&known(vec![1, 3]))));
     assert_eq!(waiting.advice, "finish the update, one node at a time; members 1, 3 still need it");
-    // Both know version 2, and the later program is not everywhere yet.
-    let updating = only(findings(&nodes("0.3.0"), Some(&known(vec![]))));
+    // Both know version 8, and the later program is not everywhere yet.
+    let updating = only(findings(&nodes("1.2.0"), Some(&known(vec![]))));
     assert_eq!(updating.advice, "finish the update, one node at a time");
-    let possible = only(findings(&nodes("0.1.0"), Some(&known(vec![]))));
-    assert_eq!(possible.seen, "it has version 1, and all of its members support version 2");
+    let possible = only(findings(&nodes("1.0.0"), Some(&known(vec![]))));
+    assert_eq!(possible.seen, "it has version 7, and all of its members support version 8");
     assert_eq!(possible.command, "silhouettectl cluster upgrade");
+}
+
+#[test]
+fn members_that_keep_the_cluster_below_the_minimum_version_are_named() {
+    let found = |version, blockers: &[u64], release_of_third: &str| {
+        let leader = with(1, |answer| answer.upgrade_blocker_ids = blockers.to_vec());
+        let third = with(3, |answer| release_of_third.clone_into(&mut answer.version));
+        let upgrade = Some(UpgradeDocument { version: version + 1, waits_for: Vec::new() });
+        only(findings(&[leader, node(2), third], Some(&ConfigurationDocument { version, upgrade, ..configuration() })))
+    };
+    let pending = found(6, &[2, 3], "0.9.0");
+    assert_eq!((pending.severity, pending.object.as_str()), (Severity::Error, "cluster/c1"));
+    assert_eq!(pending.seen, "it has version 6, and cannot be raised to 7 because of members 2, 3");
+    assert!(pending.matters.starts_with("writes wait"), "{pending:?}");
+    assert!(["start", "update", "remove"].iter().all(|remedy| pending.advice.contains(remedy)), "{pending:?}");
+    assert!(found(6, &[3], "1.0.0").seen.ends_with("because of member 3"));
+
+    let unhindered = found(6, &[], "1.0.0");
+    assert!(!unhindered.is_error() && unhindered.advice.contains("by itself"), "{unhindered:?}");
+    assert!(!found(7, &[3], "1.0.0").is_error(), "writes do not wait at the minimum version");
 }
 
 #[test]
@@ -485,8 +538,8 @@ fn problems_of_disks_and_versions_are_reported() {
     assert_eq!(findings_of(&[node(1), node(2), full(4 << 30)]), [], "a small share of a large disk is enough");
     let small = with(3, |answer| (answer.disk_free_bytes, answer.disk_total_bytes) = (Some(1 << 29), Some(2 << 30)));
     assert_eq!(findings_of(&[node(1), node(2), small]), [], "a quarter of a small disk is enough");
-    let newer = with(2, |answer| "0.2.0".clone_into(&mut answer.version));
-    assert_eq!(only(findings_of(&[node(1), newer, node(3)])).seen, "its nodes run different versions: 0.1.0, 0.2.0");
+    let newer = with(2, |answer| "1.1.0".clone_into(&mut answer.version));
+    assert_eq!(only(findings_of(&[node(1), newer, node(3)])).seen, "its nodes run different versions: 1.0.0, 1.1.0");
 }
 
 #[test]
@@ -543,10 +596,10 @@ fn whatever_keeps_a_node_from_being_ready_is_reported() {
 
 #[test]
 fn errors_come_before_warnings_and_control_characters_are_escaped() {
-    let newer = with(2, |answer| "0.2.0".clone_into(&mut answer.version));
+    let newer = with(2, |answer| "1.1.0".clone_into(&mut answer.version));
     let found = findings_of(&[node(1), newer, silent(3)]);
     assert_eq!(found.iter().map(|finding| finding.severity).collect::<Vec<_>>(), [Severity::Error, Severity::Warning]);
-    let check = Check { name: "disk".to_owned(), ok: false, message: "no\u{1b}[2Jspace".to_owned() };
+    let check = Check { message: "no\u{1b}[2Jspace".to_owned(), ..failed_check("disk", None) };
     let hostile = with(2, |answer| answer.checks.push(check));
     let paragraph = only(findings_of(&[node(1), hostile, node(3)])).paragraph();
     assert!(paragraph.contains("member/2: disk: no\\u{1b}[2Jspace\n"), "{paragraph}");
@@ -566,7 +619,12 @@ fn seen_with(tls: Tls) -> Vec<(Severity, String)> {
 fn transport_security_that_needs_attention_is_named() {
     let fine = || Tls { revocations: 2, ..Tls::default() };
     let expiring = |name: &str, has_expired| {
-        let link = Expiring { name: name.to_owned(), expires: "2027-01-01T00:00:00Z".to_owned(), has_expired };
+        let link = Expiring {
+            name: name.to_owned(),
+            expires: "2027-01-01T00:00:00Z".to_owned(),
+            has_expired,
+            is_authority: false,
+        };
         Tls { expiring: vec![link], ..fine() }
     };
     let plaintext =
@@ -596,8 +654,9 @@ fn transport_security_that_needs_attention_is_named() {
 
 #[test]
 fn an_expiring_ca_is_rotated_and_an_expiring_certificate_is_created_again() {
-    for (name, command) in [("the authority \"blue\" of tls.crt", "rotate"), ("tls.crt", "create")] {
-        let link = Expiring { name: name.to_owned(), expires: "2027-01-01T00:00:00Z".to_owned(), has_expired: false };
+    for (is_authority, command) in [(true, "rotate"), (false, "create")] {
+        let (name, expires) = ("a certificate".to_owned(), "2027-01-01T00:00:00Z".to_owned());
+        let link = Expiring { name, expires, has_expired: false, is_authority };
         let node = |member, expiring| with(member, |answer| answer.tls = Some(Tls { expiring, ..Tls::default() }));
         let finding = only(findings_of(&[node(1, vec![]), node(2, vec![link]), node(3, vec![])]));
         assert_eq!(finding.command, format!("silhouettectl certificates {command}"));

@@ -16,10 +16,10 @@ mod densest;
 mod group_edges;
 mod histogram;
 mod katz;
-mod order;
+pub(crate) mod order;
 #[cfg(test)]
-mod sensitivity_tests;
-mod triangles;
+pub(crate) mod sensitivity_tests;
+pub(crate) mod triangles;
 
 pub use cores::{
     CORE_RELEASES, capped_vertices, core_numbers, core_numbers_with, low_out_degree_order, published_core_numbers,

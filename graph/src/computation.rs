@@ -5,7 +5,8 @@ use std::sync::Arc;
 use crate::{
     Exchange, ExchangeError, Ledger, LedgerError, Neighbours, Partition, Plan, Private, Sensitivity,
     exchange::Owners,
-    privacy::{Draft, Entry, Features, Form, Layout, PlannedRelease, Proposal, Standing},
+    migration::Revision,
+    privacy::{Draft, Entry, Form, Layout, PlannedRelease, Proposal, Standing},
 };
 
 /// One worker's part in carrying out a [`Plan`]. The [crate's documentation](crate) has an example.
@@ -53,7 +54,7 @@ pub enum AlgorithmError {
     #[error(transparent)]
     Exchange(#[from] ExchangeError),
     /// The graph is too large for this algorithm.
-    #[error("the graph has {vertices} vertices, but counting triangles as version 0.2 does is limited to {most}")]
+    #[error("the graph has {vertices} vertices, but a run without an agreement can count triangles only for {most}")]
     TooLarge {
         /// The number of vertices.
         vertices: usize,
@@ -164,9 +165,9 @@ impl<'a, E: Exchange> Computation<'a, E> {
         self.run.owners().ok_or(ExchangeError::NotAgreed)
     }
 
-    /// What the workers have in common beyond version 0.3.
-    pub(crate) fn features(&self) -> Features {
-        self.proposal.features()
+    /// The revision that the workers have agreed on.
+    pub(crate) fn revision(&self) -> Revision {
+        self.proposal.features().revision
     }
 
     /// The releases that the workers have agreed on.
@@ -174,7 +175,7 @@ impl<'a, E: Exchange> Computation<'a, E> {
         &self.proposal.plan.releases
     }
 
-    /// Whether version 0.2 began it.
+    /// Whether its first release was drawn without a plan.
     pub(crate) fn is_unplanned(&self) -> bool {
         self.proposal.standing == Standing::Unplanned
     }
@@ -211,7 +212,7 @@ impl<'a, E: Exchange> Computation<'a, E> {
             exact.clear();
         }
         let mut entry = Entry::new(self.run.name(), round, *epsilon, Some(self.proposal.purpose.clone()));
-        entry.has_ceiling = self.proposal.plan.reads_neighbours && self.features().has_ceiling;
+        entry.has_ceiling = self.proposal.plan.reads_neighbours && self.revision() >= Revision::Ceiling;
         let release = add_noise(self.ledger, Draft { entry, layout, ends: *ends }, exact)?;
         if self.proposal.plan.is_one_ended() {
             self.ledger.charge_in_advance(self.run.name(), &self.proposal)?;

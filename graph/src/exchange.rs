@@ -32,23 +32,15 @@ pub trait Exchange: Send + Sync {
     }
 
     /// Waits until all workers have made the same proposal, and checks that it can be carried out. It charges nothing.
-    ///
-    /// A type that wraps another exchange should forward this. Without it, its worker takes part as those of version 0.2
-    /// do, and nothing is compared.
     fn agree(
         &self,
-        _graph: &Partition,
-        _ledger: &mut Ledger,
-        _proposal: &Proposal,
-    ) -> impl Future<Output = Result<(), ExchangeError>> + Send {
-        async { Ok(()) }
-    }
+        graph: &Partition,
+        ledger: &mut Ledger,
+        proposal: &Proposal,
+    ) -> impl Future<Output = Result<(), ExchangeError>> + Send;
 
-    /// Who has which vertex, once the workers have agreed. A type that forwards [`agree`](Self::agree) should forward
-    /// this too: algorithms that publish a worker's totals need it.
-    fn owners(&self) -> Option<Arc<Owners>> {
-        None
-    }
+    /// Who has which vertex, once the workers have agreed. Algorithms that publish a worker's totals need it.
+    fn owners(&self) -> Option<Arc<Owners>>;
 
     /// Publishes a value for each vertex of this worker, in the round that the values belong to.
     fn publish(&self, graph: &Partition, values: Private) -> impl Future<Output = Result<(), ExchangeError>> + Send;

@@ -59,6 +59,7 @@ mod computation;
 pub mod exact;
 pub mod exchange;
 mod input;
+mod migration;
 mod partition;
 pub mod privacy;
 pub mod simulation;

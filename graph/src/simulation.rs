@@ -3,13 +3,13 @@
 //! A simulation runs an algorithm in memory, with the noise that it has over a cluster, and compares with the [exact]
 //! result. So **its figures are confidential**. Where workers publish totals, they depend on the number of workers.
 
-mod analysis;
+mod algorithm;
 mod measures;
 #[cfg(feature = "plot")]
 mod plot;
 mod spread;
 
-pub use analysis::{Algorithm, Analysis, UnknownAlgorithm};
+pub use algorithm::{Algorithm, UnknownAlgorithm};
 use futures_util::future::try_join_all;
 use measures::{misplaced_share, rank_correlation, relative_error, share_of_top};
 #[cfg(feature = "plot")]
@@ -67,7 +67,7 @@ pub fn exact_value(measure: &str) -> f64 {
 /// A graph and its exact results, which are computed once for all simulations of an algorithm.
 #[derive(Debug, Clone)]
 pub struct Simulation {
-    analysis: Analysis,
+    algorithm: Algorithm,
     graph: Partition,
     exact: Exact,
     workers: usize,
@@ -101,24 +101,15 @@ macro_rules! with_workers {
 impl Simulation {
     /// Prepares simulations of an algorithm. `graph` must have the whole graph.
     pub fn new(algorithm: Algorithm, graph: Partition) -> Self {
-        Self::of(algorithm.into(), graph)
-    }
-
-    /// Like [`new`](Self::new), for any algorithm.
-    pub fn of(analysis: Analysis, graph: Partition) -> Self {
-        let exact = match analysis {
-            Analysis::Basic(Algorithm::Degrees) => {
-                Exact::Vertices(graph.lists().map(|list| list.len() as u64).collect())
-            }
-            Analysis::Basic(Algorithm::CoreNumbers | Algorithm::PublishedCoreNumbers) => {
-                Exact::Vertices(exact::core_numbers(&graph))
-            }
-            Analysis::Basic(Algorithm::DensestSubgraph) => Exact::Number(exact::peeled_density(&graph)),
-            Analysis::Basic(Algorithm::Triangles) => Exact::Number(exact::triangles(&graph) as f64),
-            Analysis::ClusteringCoefficient => Exact::Number(exact::clustering_coefficient(&graph)),
-            Analysis::DegreeHistogram | Analysis::EdgesBetweenGroups | Analysis::KatzCentrality => Exact::OnDemand,
+        let exact = match algorithm {
+            Algorithm::Degrees => Exact::Vertices(graph.lists().map(|list| list.len() as u64).collect()),
+            Algorithm::CoreNumbers | Algorithm::PublishedCoreNumbers => Exact::Vertices(exact::core_numbers(&graph)),
+            Algorithm::DensestSubgraph => Exact::Number(exact::peeled_density(&graph)),
+            Algorithm::Triangles => Exact::Number(exact::triangles(&graph) as f64),
+            Algorithm::ClusteringCoefficient => Exact::Number(exact::clustering_coefficient(&graph)),
+            Algorithm::DegreeHistogram | Algorithm::EdgesBetweenGroups | Algorithm::KatzCentrality => Exact::OnDemand,
         };
-        Self { analysis, graph, exact, workers: WORKERS, groups: None }
+        Self { algorithm, graph, exact, workers: WORKERS, groups: None }
     }
 
     /// Deals out the vertices among this many workers instead of [`WORKERS`]. Each adds noise to its totals, so fewer
@@ -143,39 +134,34 @@ impl Simulation {
     pub async fn accuracy(&self, epsilon: Epsilon) -> Result<Accuracy, AlgorithmError> {
         let (run, graph, ledger) = (&Local::alone("simulation"), &self.graph, &mut Ledger::in_memory(epsilon));
         let mut own_degrees = Vec::new();
-        let measures = match self.analysis {
-            Analysis::Basic(Algorithm::Degrees) => self.of_degrees(&degrees(run, graph, ledger, epsilon).await?),
-            Analysis::Basic(Algorithm::CoreNumbers) => {
+        let measures = match self.algorithm {
+            Algorithm::Degrees => self.of_degrees(&degrees(run, graph, ledger, epsilon).await?),
+            Algorithm::CoreNumbers => {
                 own_degrees = self.of_degrees_as_core_numbers();
                 self.of_vertices(&core_numbers(run, graph, ledger, epsilon, CORE_RELEASES).await?)
             }
-            Analysis::Basic(Algorithm::PublishedCoreNumbers) => {
+            Algorithm::PublishedCoreNumbers => {
                 self.of_vertices(&published_core_numbers(run, graph, ledger, epsilon).await?)
             }
-            Analysis::Basic(Algorithm::DensestSubgraph) => {
-                self.of_dense_subgraph(&densest_subgraph(run, graph, ledger, epsilon).await?)
-            }
-            Analysis::Basic(Algorithm::Triangles) => {
-                self.of_triangles(with_workers!(self, epsilon, |run, part, ledger| triangles(
-                    run, part, ledger, epsilon
-                )))
-            }
-            Analysis::ClusteringCoefficient => {
+            Algorithm::DensestSubgraph => self.of_dense_subgraph(&densest_subgraph(run, graph, ledger, epsilon).await?),
+            Algorithm::Triangles => self
+                .of_triangles(with_workers!(self, epsilon, |run, part, ledger| triangles(run, part, ledger, epsilon))),
+            Algorithm::ClusteringCoefficient => {
                 self.of_clustering(&with_workers!(self, epsilon, |run, part, ledger| {
                     clustering_coefficient(run, part, ledger, epsilon)
                 }))
             }
-            Analysis::DegreeHistogram => self.of_histogram(&with_workers!(self, epsilon, |run, part, ledger| {
+            Algorithm::DegreeHistogram => self.of_histogram(&with_workers!(self, epsilon, |run, part, ledger| {
                 degree_histogram(run, part, ledger, epsilon)
             })),
-            Analysis::EdgesBetweenGroups => {
+            Algorithm::EdgesBetweenGroups => {
                 let groups = &self.groups.clone().unwrap_or_else(|| Groups::quarters(graph.vertex_set()));
                 let found = with_workers!(self, epsilon, |run, part, ledger| {
                     edges_between_groups(run, part, ledger, epsilon, groups)
                 });
                 self.of_group_edges(&found, groups)
             }
-            Analysis::KatzCentrality => {
+            Algorithm::KatzCentrality => {
                 let katz = katz_centrality(run, graph, ledger, epsilon, KATZ_RELEASES).await?;
                 let damping = katz.default_damping();
                 own_degrees = self.of_degrees_as_centralities(damping);

@@ -87,9 +87,9 @@ def test_a_list_does_not_warn_if_a_partys_own_vertices_are_in_order(tmp_path: Pa
         assert list(threads.map(work, ["north", "south"])) == [[1, 1], [2]]
 
 
-def test_a_series_without_labels_is_taken_in_order_with_a_warning() -> None:
-    with pytest.warns(sg.GraphWarning, match="only counts rows"):
-        assert released(whole([(1, 2)]), pd.Series([5, 7])) == [5, 7]
+def test_a_series_whose_index_only_counts_rows_is_refused() -> None:
+    with pytest.raises(sg.GraphError, match="missing, extra or repeated labels"):
+        released(whole([(1, 2)]), pd.Series([5, 7]))
 
 
 def test_each_vertex_gets_the_noise_of_its_own_sensitivity() -> None:

@@ -73,6 +73,26 @@ async fn workers_that_differ_all_stop_and_a_corrected_run_keeps_its_name() -> Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_worker_that_is_too_old_is_refused_before_anything_is_charged() -> Result<()> {
+    let parties = two_parties().await?;
+    let [first, second] = [0, 1].map(|worker| work(worker, "cores --publish --epsilon 1"));
+    // The first worker records its offer. Without the latest flag, it makes that offer as an old release would.
+    parties.interrupt(&first, "r/agreement-1", 1).await?;
+    let attempts = parties.read("p/0.ledger/attempts.json")?.replace(r#""has_ceiling":true"#, r#""has_ceiling":false"#);
+    parties.write("p/0.ledger/attempts.json", &attempts.replace(r#""number":1"#, r#""number":2"#))?;
+    parties.interrupt(&first, "r/agreement-2", 1).await?;
+
+    parties
+        .fail(&[&second], "the worker w0 has joined with a release of Silhouette that is too old; update it")
+        .await?;
+    parties.have_spent(&PARTS, "0")?;
+    let [first, second] = [first, second].map(|line| line.replace("--run r", "--run s"));
+    parties.succeed(&[&first, &second]).await?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_first_worker_with_a_typo_does_not_spoil_the_run() -> Result<()> {
     let parties = two_parties().await?;
     let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));
@@ -291,7 +311,7 @@ async fn a_run_with_queries_has_one_release_and_scales_what_it_reads() -> Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_abandoned_run_ends_and_is_not_taken_for_one_of_an_older_version() -> Result<()> {
+async fn an_abandoned_run_ends_and_is_not_taken_for_one_without_an_agreement() -> Result<()> {
     let parties = two_parties().await?;
     let [first, second] = [0, 1].map(|worker| work(worker, "degrees --epsilon 1"));
     parties.interrupt(&first, "r/agreement-1", 1).await?;
@@ -304,7 +324,10 @@ async fn an_abandoned_run_ends_and_is_not_taken_for_one_of_an_older_version() ->
     }
     parties.succeed(&["split ring.txt --vertices people.txt --workers 2 --to q"]).await?;
     let outcome = parties.run_version(Version::Current, &second.replace("p/", "q/")).await?;
-    ensure!(outcome.stderr.contains("choose a new name") && !outcome.stderr.contains("0.2"), "{outcome:?}");
+    ensure!(
+        outcome.stderr.contains("choose a new name") && !outcome.stderr.contains("without an agreement"),
+        "{outcome:?}"
+    );
     parties.have_spent(&["q/1.txt"], "0")?;
     parties.cluster.passed();
     Ok(())

@@ -154,16 +154,13 @@ async fn a_graph_is_refused_for_free_if_it_has_too_many_keys_and_accepted_in_blo
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rounds_of_values_are_plain_once_the_cluster_allows_that() -> Result<()> {
-    let cluster = Cluster::of_version(4, 1, Configuration::short_times()).await?;
+async fn rounds_that_no_worker_queries_are_plain() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let (client, graph, epsilon) = (cluster.client()?, rings(600)?, "1000000".parse()?);
-    for (name, is_plain) in [("before", false), ("after", true)] {
-        let run = Run::join(&client, name, "w0", 1).simulation().packed();
-        let cores = core_numbers(&run, &graph, &mut Ledger::in_memory(epsilon), epsilon, 1).await?;
-        ensure!(cores == exact::core_numbers(&graph));
-        ensure!(client.get_round(format!("{name}/degrees")).await?.spec.plain == is_plain, "{name} the upgrade");
-        cluster.control().run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
-    }
+    let run = Run::join(&client, "r", "w0", 1).simulation().packed();
+    let cores = core_numbers(&run, &graph, &mut Ledger::in_memory(epsilon), epsilon, 1).await?;
+    ensure!(cores == exact::core_numbers(&graph));
+    ensure!(client.get_round("r/degrees").await?.spec.plain);
     cluster.passed();
     Ok(())
 }

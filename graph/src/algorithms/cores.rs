@@ -28,7 +28,7 @@ use super::{
     denoise::{Estimator, estimate_degrees, estimate_h_indices},
     order::by_value,
 };
-use crate::{Computation, Epsilon, Exchange, Ledger, Neighbours, Partition, Plan, Sensitivity};
+use crate::{Computation, Epsilon, Exchange, Ledger, Neighbours, Partition, Plan, Sensitivity, migration::Revision};
 
 /// Default number of releases of core numbers: more hardly improve the result.
 pub const CORE_RELEASES: u32 = 2;
@@ -56,8 +56,7 @@ pub async fn core_numbers(
 ///
 /// A worker with queries reads a sample of each vertex's neighbours, and scales what it finds. It cannot scale what it
 /// publishes, so a second release lowers core numbers to about the number of queries. If no worker gives `releases`, a
-/// run therefore has one release if any worker makes queries, and otherwise [`CORE_RELEASES`]. If a worker of version 0.3
-/// or earlier takes part, it has [`CORE_RELEASES`], and nothing is scaled.
+/// run therefore has one release if any worker makes queries, and otherwise [`CORE_RELEASES`].
 pub async fn core_numbers_with(
     run: &impl Exchange,
     graph: &Partition,
@@ -70,7 +69,7 @@ pub async fn core_numbers_with(
         Computation::begin(run, graph, ledger, &Plan { may_merge: releases.is_none(), ..plan }).await?;
     let (releases, part) = (computation.releases().len(), computation.releases()[0].epsilon);
     let last = publish_h_indices(&mut computation, releases).await?;
-    // Denoising needs the whole round. A run of version 0.2 gives the result that it gave then.
+    // Denoising needs the whole round. A run that was begun without a plan must give its result again.
     let (neighbours, ceiling) = if computation.makes_queries() || computation.is_unplanned() {
         (computation.neighbours(&last).await?, None)
     } else {
@@ -78,12 +77,16 @@ pub async fn core_numbers_with(
         let estimates = if releases == 1 {
             estimate_degrees(&degrees, part, Estimator::Mean)
         } else {
-            let estimator = if computation.features().denoises { Estimator::MeanOfNeighbour } else { Estimator::Mean };
+            let estimator = if computation.revision() >= Revision::Denoising {
+                Estimator::MeanOfNeighbour
+            } else {
+                Estimator::Mean
+            };
             estimate_h_indices(&computation.all(&last).await?, &degrees, part, estimator)
         };
         (Neighbours::of(graph, &estimates), find_ceiling(&computation, &degrees, releases))
     };
-    let (scales, mut counts) = (computation.features().is_current, Vec::new());
+    let (scales, mut counts) = (computation.revision() >= Revision::Scaling, Vec::new());
     let core = |(values, list): (&[i64], &[u64])| {
         let is_sample = scales && values.len() < list.len();
         let core = if is_sample { scaled_h_index(values, list.len()) } else { h_index(values, &mut counts) };
@@ -112,7 +115,7 @@ pub async fn published_core_numbers(
     let mut computation = Computation::begin(run, graph, ledger, &plan).await?;
     let last = publish_h_indices(&mut computation, 2).await?;
     let (h_indices, degrees) = (computation.all(&last).await?, computation.all(DEGREES).await?);
-    let cores = if computation.features().denoises {
+    let cores = if computation.revision() >= Revision::Denoising {
         let cores = estimate_h_indices(&h_indices, &degrees, half, Estimator::LeastFactor);
         // No core number exceeds the degree, whose estimate rests on all vertices instead of one group.
         let bounds = estimate_degrees(&degrees, half, Estimator::Mean);
@@ -127,7 +130,7 @@ pub async fn published_core_numbers(
 /// The ceiling for estimates after this many h-index steps, if the workers have agreed on one. A run with more
 /// than the usual number of releases gets plain h-indices, which converge to the core numbers.
 fn find_ceiling(computation: &Computation<'_, impl Exchange>, degrees: &[i64], steps: usize) -> Option<Ceiling> {
-    let applies = computation.features().has_ceiling && steps <= CORE_RELEASES as usize;
+    let applies = computation.revision() >= Revision::Ceiling && steps <= CORE_RELEASES as usize;
     applies.then(|| Ceiling::fit(degrees, computation.releases()[0].epsilon, steps)).flatten()
 }
 
@@ -193,7 +196,7 @@ pub(super) async fn read_neighbours(
     computation: &Computation<'_, impl Exchange>,
     step: usize,
 ) -> Result<Neighbours, AlgorithmError> {
-    if computation.makes_queries() || !computation.features().denoises {
+    if computation.makes_queries() || computation.revision() < Revision::Denoising {
         return computation.neighbours(&round(step)).await;
     }
     // Grouping vertices by degree, as after the last release, would double the time of a run with many releases.
@@ -300,7 +303,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn core_numbers_of_streets_are_lowered_unless_version_0_7_began_the_run() {
+    async fn core_numbers_of_streets_are_lowered_unless_the_run_was_begun_without_a_ceiling() {
         let (graph, folder) = (streets(), tempfile::tempdir().expect("a folder"));
         let path = folder.path().join("streets.ledger");
         drop(Ledger::create(&path, "4".parse().expect("an epsilon")).expect("a ledger"));
@@ -308,7 +311,6 @@ mod tests {
             let shares = shares_above_two(&graph, &mut Ledger::open(&path).expect("a ledger")).await;
             assert!(shares.iter().all(|&share| share < 0.01), "{shares:?}");
         }
-        // This leaves the ledger as version 0.7 would have written it.
         let spent = fs::read_to_string(path.join("spent.jsonl")).expect("the ledger has this file");
         fs::write(path.join("spent.jsonl"), spent.replace(r#","has_ceiling":true"#, "")).expect("it is writable");
         let shares = shares_above_two(&graph, &mut Ledger::open(&path).expect("a ledger")).await;

@@ -3,7 +3,7 @@
 use crate::Partition;
 
 /// The indices of these values, by value, then by index. Values beyond 32 bits count as the nearest within.
-pub(super) fn by_value(values: &[i64]) -> Vec<usize> {
+pub(crate) fn by_value(values: &[i64]) -> Vec<usize> {
     // Sorting indices by a key would miss the cache in nearly every comparison.
     let with_index = |(index, &value): (i64, &i64)| value.clamp(i32::MIN.into(), i32::MAX.into()) << u32::BITS | index;
     let mut order: Vec<_> = (0..).zip(values).map(with_index).collect();
@@ -12,7 +12,7 @@ pub(super) fn by_value(values: &[i64]) -> Vec<usize> {
 }
 
 /// Where each index is in an order.
-pub(super) fn positions(order: &[usize]) -> Vec<usize> {
+pub(crate) fn positions(order: &[usize]) -> Vec<usize> {
     let mut positions = vec![0; order.len()];
     for (position, &index) in order.iter().enumerate() {
         positions[index] = position;
@@ -22,13 +22,13 @@ pub(super) fn positions(order: &[usize]) -> Vec<usize> {
 
 /// How many neighbours each vertex of the partition has behind it. One edge more changes this by at most 1, at one of its
 /// ends.
-pub(super) fn forward_degrees(graph: &Partition, positions: &[usize]) -> Vec<i64> {
+pub(crate) fn forward_degrees(graph: &Partition, positions: &[usize]) -> Vec<i64> {
     let behind = |(vertex, list): (usize, _)| later(list, positions[vertex], positions).count() as i64;
     graph.indexed_lists().map(behind).collect()
 }
 
 /// The neighbours that are behind a position.
-pub(super) fn later(
+pub(crate) fn later(
     neighbours: impl Iterator<Item = usize>,
     position: usize,
     positions: &[usize],

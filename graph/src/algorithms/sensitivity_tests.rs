@@ -2,7 +2,7 @@
 //! edge's ends. Both ends may belong to one worker. The algorithms with more involved releases test them with these
 //! cases.
 
-use std::future::ready;
+use std::{future::ready, sync::Arc};
 
 use futures::executor::block_on;
 use proptest::prelude::*;
@@ -14,23 +14,23 @@ use super::{
 };
 use crate::{
     Computation, Epsilon, Exchange, ExchangeError, Ledger, Local, Neighbours, Partition, Plan, Private,
-    privacy::Proposal,
+    exchange::Owners, migration::Revision, privacy::Proposal,
 };
 
-pub(super) const VERTICES: usize = 9;
+pub(crate) const VERTICES: usize = 9;
 
 /// A graph without and with one edge, and what others may have published before.
 #[derive(Debug, Clone)]
-pub(super) struct Case {
-    pub(super) without: Partition,
-    pub(super) with: Partition,
-    pub(super) ends: [usize; 2],
-    pub(super) published: Vec<i64>,
+pub(crate) struct Case {
+    pub(crate) without: Partition,
+    pub(crate) with: Partition,
+    pub(crate) ends: [usize; 2],
+    pub(crate) published: Vec<i64>,
     /// Among how many workers the vertices are dealt out.
-    pub(super) workers: usize,
+    pub(crate) workers: usize,
 }
 
-pub(super) fn case() -> impl Strategy<Value = Case> {
+pub(crate) fn case() -> impl Strategy<Value = Case> {
     let matrix = prop::collection::vec(any::<bool>(), VERTICES * VERTICES);
     let edge = (0..VERTICES, 1..VERTICES).prop_map(|(one, step)| [one, (one + step) % VERTICES]);
     let published = prop::collection::vec(-2..VERTICES as i64 + 3, VERTICES);
@@ -52,7 +52,7 @@ pub(super) fn case() -> impl Strategy<Value = Case> {
 
 impl Case {
     /// Fails if a release changes by more than is declared for each vertex.
-    pub(super) fn check(
+    pub(crate) fn check(
         &self,
         declared: impl Fn(usize) -> u64,
         release: impl Fn(&Partition) -> Vec<i64>,
@@ -66,7 +66,7 @@ impl Case {
     }
 
     /// Fails if the totals of a worker change by more than `declared` in all, for each of `ends` that it has.
-    pub(super) fn check_totals(
+    pub(crate) fn check_totals(
         &self,
         ends: &[usize],
         declared: u64,
@@ -93,6 +93,10 @@ impl Exchange for FixedPast<'_> {
         Local::alone(self.name()).agree(graph, ledger, proposal).await
     }
 
+    fn owners(&self) -> Option<Arc<Owners>> {
+        None
+    }
+
     fn publish(&self, _: &Partition, _: Private) -> impl Future<Output = Result<(), ExchangeError>> {
         ready(Ok(()))
     }
@@ -107,7 +111,7 @@ async fn denoised_h_indices(graph: &Partition, published: &[i64], epsilon: Epsil
     let plan = plan_h_indices(Plan::new("cores", epsilon), &[epsilon.divided_by(3); 3]);
     let (run, mut ledger) = (FixedPast(published), Ledger::in_memory(epsilon));
     let computation = Computation::begin(&run, graph, &mut ledger, &plan).await.expect("it begins");
-    assert!(computation.features().denoises);
+    assert_eq!(computation.revision(), Revision::LATEST);
     h_indices(&read_neighbours(&computation, step).await.expect("the round is there"))
 }
 

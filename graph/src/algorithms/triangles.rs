@@ -25,8 +25,7 @@
 //!    range of all weights.
 
 mod arrays;
-mod rows;
-mod variance;
+pub(crate) mod variance;
 
 use arrays::{Arrays, Weights, pair_hash};
 
@@ -35,7 +34,7 @@ use super::{
     order::{by_value, forward_degrees, later, positions},
 };
 use crate::{
-    Computation, Epsilon, Exchange, ExchangeError, Ledger, Partition, Plan, Sensitivity,
+    Computation, Epsilon, Exchange, ExchangeError, Ledger, Partition, Plan, Sensitivity, migration,
     privacy::{Ends, Flips, Form, noise_variance},
 };
 
@@ -63,11 +62,11 @@ pub struct Clustering {
 }
 
 /// What a count of triangles publishes.
-struct Census {
-    triangles: Estimate,
-    degrees: Vec<i64>,
+pub(crate) struct Census {
+    pub(crate) triangles: Estimate,
+    pub(crate) degrees: Vec<i64>,
     /// The variance of the noise in each degree.
-    degree_variance: f64,
+    pub(crate) degree_variance: f64,
 }
 
 /// Publishes an estimate of the number of triangles; [`count_triangles`] also gives its standard error.
@@ -86,8 +85,7 @@ pub async fn triangles(
 /// on the edges, so it is estimated from the published degrees and the count, and tends to be too high.
 ///
 /// # Errors
-/// [`AlgorithmError::TooLarge`] for more than 2^15 vertices, if the workers have not [agreed](Exchange::agree). They
-/// then count as version 0.2 does.
+/// [`AlgorithmError::TooLarge`] for more than 2^15 vertices, if the run was begun without an [agreement](Exchange::agree).
 pub async fn count_triangles(
     run: &impl Exchange,
     graph: &Partition,
@@ -133,13 +131,13 @@ async fn take_census(
         .with(GREATEST, for_greatest, Form::Totals(1), Ends::Earlier)
         .with(EDGES, for_edges, Form::Arrays, Ends::Earlier)
         .with(TOTALS, for_totals, Form::Totals(1), Ends::Earlier);
-    if !matches!(ledger.algorithm_of(run.name(), DEGREES), Some("" | rows::NAME)) {
+    if !migration::triangles::has_begun(ledger, run.name()) {
         match Computation::begin(run, graph, ledger, &plan).await {
             Err(AlgorithmError::Exchange(ExchangeError::NotAgreed)) => {}
             begun => return count(begun?, epsilons).await,
         }
     }
-    rows::count(run, graph, ledger, epsilon).await
+    migration::triangles::count(run, graph, ledger, epsilon).await
 }
 
 async fn count(

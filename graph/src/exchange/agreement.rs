@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{ExchangeError, Owners, owners::OwnersError};
 use crate::{
     Epsilon, Partition, Vertices,
+    migration::revision::{decode_features, encode_features},
     privacy::{Attempt, Features, Proposal},
 };
 
@@ -39,10 +40,10 @@ pub(super) struct Offer {
     /// A random number that identifies this ledger's offer.
     pub(super) nonce: u64,
     /// The agreement under which this worker has drawn its releases, if the cluster has lost that since.
-    earlier: Option<u64>,
-    /// They follow the encoded offer, where version 0.3 does not look.
+    pub(super) earlier: Option<u64>,
+    /// They follow the encoded offer.
     #[serde(skip)]
-    features: Features,
+    pub(super) features: Features,
 }
 
 /// A worker's vertices, by their indices among all vertices: each step has a distance from one index to the next, and how
@@ -99,34 +100,14 @@ impl Offer {
         Self { queries, nonce, earlier, features, ..self.clone() }
     }
 
-    /// The offer as it is published. Each version appends its features where earlier ones do not look, and an offer
-    /// that an earlier version began to publish keeps its bytes.
+    /// The offer as it is published.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
-        let Features { is_current, merges, has_plain_rounds, keeps_rounds, denoises, has_ceiling } = self.features;
-        let mut bytes = encoded(self);
-        if is_current {
-            bytes.extend(encoded(&(is_current, merges, has_plain_rounds)));
-        }
-        if keeps_rounds {
-            bytes.extend(encoded(&keeps_rounds));
-            if denoises {
-                bytes.extend(encoded(&denoises));
-                if has_ceiling {
-                    bytes.extend(encoded(&has_ceiling));
-                }
-            }
-        }
-        bytes
+        [encoded(self), encode_features(self.features)].concat()
     }
 
     pub(super) fn from_bytes(mut bytes: &[u8]) -> Option<Self> {
         let offer = rmp_serde::from_read(&mut bytes).ok()?;
-        let (is_current, merges, has_plain_rounds) = rmp_serde::from_read(&mut bytes).unwrap_or_default();
-        let keeps_rounds = rmp_serde::from_read(&mut bytes).unwrap_or_default();
-        let denoises = rmp_serde::from_read(&mut bytes).unwrap_or_default();
-        let has_ceiling = rmp_serde::from_slice(bytes).unwrap_or_default();
-        let features = Features { is_current, merges, has_plain_rounds, keeps_rounds, denoises, has_ceiling };
-        Some(Self { features, ..offer })
+        Some(Self { features: decode_features(bytes), ..offer })
     }
 
     /// Whether each vertex of this offer's graph is in exactly one share.
@@ -196,12 +177,9 @@ pub(super) fn compare(run: &str, own: &Offer, offers: &[Offer]) -> Result<(), Ex
 /// What all workers offer. They merge their releases only if one of them makes queries.
 pub(super) fn common_features(offers: &[Offer]) -> Features {
     Features {
-        is_current: offers.iter().all(|offer| offer.features.is_current),
+        revision: offers.iter().map(|offer| offer.features.revision).min().unwrap_or_default(),
         merges: offers.iter().all(|offer| offer.features.merges) && offers.iter().any(|offer| offer.queries.is_some()),
         has_plain_rounds: offers.iter().all(|offer| offer.features.has_plain_rounds),
-        keeps_rounds: offers.iter().all(|offer| offer.features.keeps_rounds),
-        denoises: offers.iter().all(|offer| offer.features.denoises),
-        has_ceiling: offers.iter().all(|offer| offer.features.has_ceiling),
     }
 }
 
@@ -231,6 +209,7 @@ mod tests {
     use silhouette_fuzz::config;
 
     use super::*;
+    use crate::migration::Revision;
 
     #[test]
     fn the_largest_offer_fits_its_round_and_can_be_read_with_and_without_its_features() {
@@ -248,42 +227,11 @@ mod tests {
             queries: Some(u32::MAX),
             nonce: long,
             earlier: Some(long),
-            features: Features {
-                is_current: true,
-                merges: true,
-                has_plain_rounds: true,
-                keeps_rounds: true,
-                denoises: true,
-                has_ceiling: true,
-            },
+            features: Features { revision: Revision::LATEST, merges: true, has_plain_rounds: true },
         };
         let (bytes, older) = (offer.to_bytes(), Offer { features: Features::default(), ..offer.clone() });
         assert!(bytes.len() <= OFFER_BYTES as usize, "{}", bytes.len());
         assert_eq!(Offer::from_bytes(&bytes).as_ref(), Some(&offer));
-        // This is how version 0.7 writes features.
-        let written = [encoded(&offer), encoded(&[true; 3]), encoded(&true), encoded(&true)].concat();
-        let (read, of_0_7) =
-            (Offer::from_bytes(&written).expect("an offer"), Features { has_ceiling: false, ..offer.features });
-        assert!(bytes.starts_with(&written));
-        assert_eq!(read.to_bytes(), written);
-        assert_eq!(common_features(&[offer.clone(), read]), of_0_7);
-        // This is how versions 0.5 and 0.6 write features.
-        let written = [encoded(&offer), encoded(&[true; 3]), encoded(&true)].concat();
-        let read = Offer::from_bytes(&written).expect("an offer");
-        assert!(bytes.starts_with(&written));
-        assert_eq!(read.to_bytes(), written);
-        assert_eq!(common_features(&[offer.clone(), read]), Features { denoises: false, ..of_0_7 });
-        // This is how version 0.4 reads and writes features.
-        assert_eq!(rmp_serde::from_slice(&bytes[encoded(&offer).len()..]).ok(), Some([true; 3]));
-        let written = [encoded(&offer), encoded(&[true; 3])].concat();
-        let read = Offer::from_bytes(&written).expect("an offer");
-        assert_eq!(read.to_bytes(), written);
-        assert_eq!(
-            common_features(&[offer.clone(), read]),
-            Features { keeps_rounds: false, denoises: false, ..of_0_7 }
-        );
-        // This is how version 0.3 reads and writes offers.
-        assert_eq!(rmp_serde::from_slice::<Offer>(&bytes).ok().as_ref(), Some(&older));
         assert_eq!((older.to_bytes(), Offer::from_bytes(&encoded(&offer))), (encoded(&offer), Some(older.clone())));
         assert_eq!(common_features(&[offer.clone(), older]), Features::default());
         assert_eq!(common_features(&[offer.clone(), Offer { queries: None, ..offer.clone() }]), offer.features);

@@ -3,13 +3,14 @@
 mod attempts;
 mod blocks;
 mod joining;
+mod migration;
 mod packing;
 mod values;
 mod waiting;
 
 use std::{
     collections::{HashMap, HashSet},
-    fmt, mem,
+    fmt,
     sync::Arc,
     time::Duration,
 };
@@ -45,7 +46,7 @@ const WITHDRAWING: Duration = Duration::from_secs(5);
 /// Round `degrees` of run `friends-1` is the cluster's round `friends-1/degrees`, in which vertex 17 has the key
 /// `vertex-17`, unless the run is [packed](Run::packed). What nodes see of reading follows from public numbers: the
 /// whole round is downloaded, or each vertex makes [a fixed number of queries](Run::with_queries). It never depends on
-/// edges. If no worker makes queries, and all workers and nodes are of version 0.4 or later, the rounds are [plain](silhouette_client::RoundSpec::plain).
+/// edges. If no worker makes queries, the rounds are [plain](silhouette_client::RoundSpec::plain).
 ///
 /// A node that lies could raise what an edge costs if workers make queries or count triangles. Such a worker therefore
 /// believes only a [majority](Agreement::Majority), if its client has three or more endpoints and no agreement of its
@@ -97,10 +98,10 @@ struct State {
     lookups: Option<u32>,
     /// Whether the current algorithm charges a release to one end of an edge, so that all must read the same order.
     is_one_ended: bool,
-    /// What all workers have in common beyond version 0.3.
+    /// What all workers have in common.
     features: Features,
-    /// Whether a worker of version 0.2 takes part.
-    has_older_worker: bool,
+    /// Whether the run was begun without an agreement.
+    skips_agreements: bool,
     /// The attempt that this worker has confirmed, until all others have.
     confirmed_attempt: Option<u32>,
     /// The rounds that the workers have agreed to pack.
@@ -135,7 +136,7 @@ pub enum Warning {
     VerticesNotDeclared,
     /// A worker has published without agreeing.
     #[error(
-        "a worker of version 0.2 has published in this run, so the workers' arguments and vertices are not compared"
+        "a worker has published in this run without an agreement, so the workers' arguments and vertices are not compared"
     )]
     NoAgreement,
     /// The privacy of an algorithm depends on all workers reading the same, and single nodes are believed.
@@ -191,7 +192,7 @@ impl Run {
             lookups: None,
             is_one_ended: false,
             features: Features::default(),
-            has_older_worker: false,
+            skips_agreements: false,
             confirmed_attempt: None,
             packed_rounds: HashSet::new(),
             rounds: HashMap::new(),
@@ -235,8 +236,7 @@ impl Run {
     }
 
     /// Publishes the values of many vertices under one key, with only as many bytes as they need. That is many times
-    /// faster, but all workers must ask for it, and those of version 0.2 cannot. Graphs of more than 2^20 vertices are
-    /// always packed.
+    /// faster, but all workers must ask for it. Graphs of more than 2^20 vertices are always packed.
     #[must_use]
     pub fn packed(mut self) -> Self {
         self.wants_packing = true;
@@ -305,14 +305,6 @@ impl Run {
 
     fn is_packed(&self, graph: &Partition) -> bool {
         self.wants_packing || graph.all_vertices().len() > MAX_UNPACKED_VERTICES
-    }
-
-    /// Skips agreements from now on, as a worker of version 0.2 does, and warns of that once.
-    fn continue_without_agreement(&self) {
-        let is_known = mem::replace(&mut self.state.lock().has_older_worker, true);
-        if !is_known {
-            (self.warn)(&Warning::NoAgreement);
-        }
     }
 
     /// The client that reads what workers have published.

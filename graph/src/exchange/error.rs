@@ -78,9 +78,16 @@ pub enum ExchangeError {
         /// What it has.
         other: String,
     },
+    /// Another worker has made its offer with a release that computes other results.
+    #[error(
+        "the worker {} has joined with a release of Silhouette that is too old; update it, and start all workers again \
+         under a new name for the run; nothing was charged",
+        printable(.0)
+    )]
+    WorkerTooOld(String),
     /// The workers do not know who has which vertex.
     #[error(
-        "this needs an agreement of all workers, but a worker of version 0.2 takes part; update all workers, and \
+        "this needs an agreement of all workers, but the run was begun without one; update all workers, and \
          choose a new name for the run"
     )]
     NotAgreed,

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     Ledger, LedgerError, Partition, Private,
+    migration::Revision,
     privacy::{Features, Proposal, Standing},
 };
 
@@ -133,12 +134,14 @@ impl Exchange for Local {
     }
 
     async fn agree(&self, graph: &Partition, ledger: &mut Ledger, proposal: &Proposal) -> Result<(), ExchangeError> {
-        // All workers are of this version, and the other features matter only over a cluster.
-        let denoises = proposal.standing != Standing::Unplanned;
+        // A run in memory stores no agreement, so its first release says which revision it has.
         let mut earlier = ledger.entries().iter().filter(|entry| entry.run == self.run.name);
-        let first = earlier.find(|entry| entry.round == proposal.plan.first_round());
-        let has_ceiling = first.is_none_or(|entry| entry.has_ceiling);
-        proposal.settlement.get_or_init(|| Features { denoises, has_ceiling, ..Features::default() });
+        let revision = match earlier.find(|entry| entry.round == proposal.plan.first_round()) {
+            Some(first) => Revision::of_release(first),
+            None => Revision::LATEST,
+        };
+        // The other features matter only over a cluster.
+        proposal.settlement.get_or_init(|| Features { revision, ..Features::default() });
         if self.run.digests.lock().contains_key(&(self.worker, proposal.plan.first_round().to_owned())) {
             let is_reused = proposal.standing == Standing::New;
             return if is_reused { Err(ExchangeError::RunReused(self.run.name.clone())) } else { Ok(()) };

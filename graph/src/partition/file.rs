@@ -8,9 +8,6 @@
 //!
 //! Names take the place of numbers, in double quotes if they contain a space or could be taken for numbers. A `+` before
 //! the list of all vertices says that they were not declared.
-//!
-//! Workers of version 0.2 read partitions with numbers too. They ignore the `+`, refuse any further comment, and take a
-//! file with another first line for an edge list.
 
 use std::{
     collections::HashSet,

@@ -12,6 +12,8 @@ use std::{
 
 use tempfile::NamedTempFile;
 
+use crate::migration::is_plain_digest;
+
 /// How many hexadecimal digits of a digest say which key it has.
 const ID_DIGITS: usize = 8;
 
@@ -49,11 +51,10 @@ impl Key {
 
     /// Whether a recorded digest is known to be that of something else. One with a lost key shows nothing.
     pub(super) fn differs(&self, recorded: &str, place: &str, plain: &str) -> bool {
-        match recorded.split_once(':') {
-            Some((id, _)) => id == self.id() && recorded != self.conceal(place, plain),
-            // Version 0.3 recorded plain digests.
-            None => recorded != plain,
+        if is_plain_digest(recorded) {
+            return recorded != plain;
         }
+        recorded.starts_with(&self.id()) && recorded != self.conceal(place, plain)
     }
 
     fn id(&self) -> String {

@@ -13,6 +13,7 @@ use super::{
     randomness::Randomness,
     records::{self, Records},
 };
+use crate::migration::Revision;
 
 /// What the edges of a partition have cost so far, and what they may cost: over all runs together.
 ///
@@ -196,14 +197,14 @@ impl Ledger {
         self.entries.iter().find(|entry| entry.run == run && entry.round == round)
     }
 
-    /// The algorithm for which a run has drawn a release, if it has. It is empty without a plan, as in version 0.2.
+    /// The algorithm for which a run has drawn a release, if it has. It is empty without a plan.
     pub(crate) fn algorithm_of(&self, run: &str, round: &str) -> Option<&str> {
         self.find(run, round).map(|entry| entry.purpose.as_ref().map_or("", |purpose| &purpose.algorithm))
     }
 
     /// Whether a plan can use the releases that its run has drawn for another algorithm, and has drawn none of its own.
     ///
-    /// A worker of version 0.3 would draw new ones, and wait for the others to do the same.
+    /// In a run of the first revision, another worker may have drawn new ones, and waits for this one to do the same.
     pub(crate) fn can_share(&self, run: &str, plan: &Plan, algorithm: &str) -> Result<bool, LedgerError> {
         let first = |algorithm: &str| {
             let mut drawn = self.entries.iter().filter(|entry| entry.run == run);
@@ -213,7 +214,7 @@ impl Ledger {
             (purpose.epsilon, purpose.releases) == (plan.epsilon, plan.releases.len())
                 && plan.releases.first().is_some_and(|release| release.epsilon == entry.epsilon)
         };
-        let is_older = |attempt: &Attempt| attempt.agreement.is_some() && !attempt.settled.is_current;
+        let is_older = |attempt: &Attempt| attempt.agreement.is_some() && attempt.settled.revision == Revision::First;
         let has_twin = first(&plan.algorithm).is_none() && first(algorithm).is_some_and(is_alike);
         Ok(has_twin && !self.attempts(run)?.iter().any(is_older))
     }

@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 use serde::{Deserialize, Serialize};
 
 use super::{Ends, Epsilon, Form};
+use crate::migration::Revision;
 
 /// The releases of an algorithm, declared before the first is drawn. All of it is public, and workers must agree on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,28 +59,15 @@ pub struct Proposal {
     pub(crate) settlement: OnceLock<Features>,
 }
 
-/// What a worker offers beyond version 0.3, or what all workers of an agreement have in common.
+/// What a worker offers, or what all workers of an agreement have in common.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "each is offered by itself, and ledgers store them by name")]
 pub(crate) struct Features {
-    /// Rounds of values have a deadline, core numbers from queries are scaled, and both kinds of core
-    /// numbers share their releases.
-    pub(crate) is_current: bool,
+    #[serde(flatten)]
+    pub(crate) revision: Revision,
     /// The releases of the plan are [merged](Plan::may_merge).
     pub(crate) merges: bool,
-    /// The cluster has plain rounds. It may be upgraded at any time, so workers must agree on that, too.
+    /// Rounds that no worker queries are plain. Only stored runs lack this.
     pub(crate) has_plain_rounds: bool,
-    /// Rounds of values have a retention of their own, which outlasts the wait for a worker. Version 0.4 lacks this.
-    #[serde(default)]
-    pub(crate) keeps_rounds: bool,
-    /// Core numbers are denoised before each step, and estimated accordingly. Version 0.6 lacks this. Workers agree on it,
-    /// so that all get the same published result, and a finished run gives the result that it gave then.
-    #[serde(default)]
-    pub(crate) denoises: bool,
-    /// Core numbers of sparse graphs are lowered to a ceiling. Version 0.7 lacks this, and workers agree on it for the same
-    /// reasons.
-    #[serde(default)]
-    pub(crate) has_ceiling: bool,
 }
 
 impl Proposal {
@@ -101,7 +89,7 @@ pub(crate) enum Standing {
     New,
     /// The first release has been drawn.
     Resumed,
-    /// The first release has been drawn without a plan, as version 0.2 does.
+    /// The first release has been drawn without a plan.
     Unplanned,
 }
 

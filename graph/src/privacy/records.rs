@@ -32,7 +32,7 @@ const PRIVATE_FILE: u32 = 0o600;
 struct Header {
     format: u32,
     budget: Epsilon,
-    /// Whether it was made for a partition. Versions up to 0.3 do not say.
+    /// Whether it was made for a partition. Ledgers that were stored without this field may be of either kind.
     #[serde(default, skip_serializing_if = "Not::not")]
     part: bool,
 }
@@ -53,7 +53,7 @@ pub struct Entry {
     pub values: usize,
     /// When it was charged, in UTC.
     pub time: String,
-    /// What it was drawn for; `None` without a plan, as in version 0.2.
+    /// What it was drawn for; `None` without a plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) purpose: Option<Purpose>,
     /// The keyed digest of the exact values.
@@ -62,8 +62,8 @@ pub struct Entry {
     /// Whether it was charged before its values were known.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(super) in_advance: bool,
-    /// Whether core numbers from it [have a ceiling](Features::has_ceiling). A run in memory stores no agreement, and
-    /// needs this to repeat its result.
+    /// Whether core numbers from it [have a ceiling](crate::migration::Revision::Ceiling). A run in memory stores no
+    /// agreement, and needs this to repeat its result.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(crate) has_ceiling: bool,
 }
@@ -108,7 +108,7 @@ pub(crate) struct Attempt {
     /// Which vertices each worker has under that agreement. The cluster keeps that only for a time.
     #[serde(default)]
     pub(crate) shares: Vec<Vec<(u32, u32)>>,
-    /// What this worker has offered; nothing if version 0.3 made the attempt.
+    /// What this worker has offered; nothing if the attempt was stored without it.
     #[serde(default)]
     pub(crate) offered: Features,
     /// What all workers have in common under that agreement.

@@ -64,8 +64,7 @@ pub fn plot(title: &str, spreads: &[Spread]) -> String {
 
 /// Whether a file with this content is a [`plot`], so that another may replace it.
 pub fn is_plot(content: &str) -> bool {
-    // Version 0.2 drew no legend, so its plots are recognised by their titles.
-    content.starts_with("<svg ") && (content.contains(BARS) || content.contains(" runs each</text>"))
+    content.starts_with("<svg ") && content.contains(BARS)
 }
 
 fn draw_panel(area: &Area<'_>, measure: &str, points: &[&Spread]) -> Drawn {

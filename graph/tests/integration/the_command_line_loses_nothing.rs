@@ -215,7 +215,7 @@ fn an_edge_list_is_charged_only_to_a_ledger_that_was_made_for_it() {
     folder.write("p/0.csv", "ann,bo\n");
     let simulate = || assert!(folder.run("triangles p/0.csv --epsilon 1", 0).1.contains("no ledger is charged"));
     simulate();
-    // Versions up to 0.3 do not say what a ledger was made for.
+    // A stored ledger need not say what it was made for.
     let header = folder.read("p/0.ledger/spent.jsonl");
     folder.write("p/0.ledger/spent.jsonl", "{\"format\":1,\"budget\":\"1\"}\n");
     simulate();

@@ -11,7 +11,7 @@ from silhouette_client import Client, ConnectionOptions, _native
 from silhouette_client import connect as connect_client
 
 from ._input import Array
-from ._labels import read_groups, without_row_numbers
+from ._labels import read_groups
 from ._steps import Numbers, Plan, of_vertices, one_sensitivity, read_plan, read_sensitivity, read_totals
 from .epsilon import Epsilon
 from .errors import warn
@@ -138,8 +138,6 @@ class Calls:
             raise TypeError(
                 f"the round {round} is not in a plan; {self.hint(round) or 'add it to one, or pass epsilon='}"
             )
-        else:
-            values = without_row_numbers(values, graph.vertices)
         numbers, bounds = of_vertices(graph, values, "values="), read_sensitivity(graph, sensitivity)
         future = self.native.release(graph._spending(epsilon), plan.native if plan else None, round, numbers, bounds)
         return Call(future, lambda private: private)

@@ -71,16 +71,6 @@ def has_other_order(graph: Any, vertices: Array) -> bool:
     return order != sorted(order)
 
 
-def without_row_numbers(values: Any, vertices: Array) -> Any:
-    """Drops an index that only counts rows, with a warning. Programs of 0.4, which have no plan, may pass one."""
-    if not counts_rows(values) or set(names_of(values.index)) == set(names_of(vertices)):
-        return values
-    warn(
-        ["the index of values= only counts rows, so they must be in the order of graph.vertices, or they reveal edges"]
-    )
-    return values.to_numpy()
-
-
 def selected(vertices: Any) -> Array:
     """Returns the vertices of a list, or those that a labelled mask has `True` for."""
     labels, values = labelled(vertices) or ([], [])

@@ -26,7 +26,7 @@ const DENSEST_SHARE: f64 = 1.0 / 3.0;
 
 /// The variance that the flips add to this count, given the degrees that were published with this epsilon, and how
 /// many later neighbours vertices take.
-pub(super) fn of_flips(flips: Flips, triangles: f64, degrees: &[i64], epsilon: Epsilon, taken: &[usize]) -> f64 {
+pub(crate) fn of_flips(flips: Flips, triangles: f64, degrees: &[i64], epsilon: Epsilon, taken: &[usize]) -> f64 {
     let mut degrees = estimate_degrees(degrees, epsilon, Estimator::Mean);
     degrees.sort_unstable();
     let in_cliques = DENSEST_SHARE * triangles * taken.iter().copied().max().unwrap_or_default() as f64;

@@ -7,7 +7,7 @@ use silhouette_graph::{
         KATZ_RELEASES, capped_vertices, core_numbers_with, degrees, densest_subgraph, katz_centrality,
         published_core_numbers,
     },
-    simulation::{Algorithm, Analysis, Simulation},
+    simulation::{Algorithm, Simulation},
 };
 
 use crate::{
@@ -57,7 +57,7 @@ impl Cores {
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
             published_core_numbers(run, graph, ledger, epsilon).await
         };
-        let outcome = self.job.read()?.execute(Algorithm::PublishedCoreNumbers.into(), publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::PublishedCoreNumbers, publish).await?;
         let (vertices, cores) = ((outcome.graph.vertex_set(), outcome.graph.all_vertices()), &outcome.found[0]);
         outcome.write(|| Rows::of_vertices(results::CORES, vertices, |at| [cores[at].into()]), Audience::Everybody)?;
         let mut summary = Summary::new(self.job.format);
@@ -80,7 +80,7 @@ impl Cores {
         let keep = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
             core_numbers_with(run, graph, ledger, epsilon, releases).await
         };
-        let outcome = job.read()?.execute(Algorithm::CoreNumbers.into(), keep).await?;
+        let outcome = job.read()?.execute(Algorithm::CoreNumbers, keep).await?;
         // The vertices were dealt out to the workers in turn.
         let (graph, workers) = (&outcome.graph, outcome.found.len());
         let cores: Vec<_> = (0..graph.vertices().len()).map(|at| outcome.found[at % workers][at / workers]).collect();
@@ -114,7 +114,7 @@ pub(crate) struct Degrees {
 impl Degrees {
     pub(crate) async fn run(self) -> Result<()> {
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| degrees(run, graph, ledger, epsilon).await;
-        let outcome = self.job.read()?.execute(Algorithm::Degrees.into(), publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::Degrees, publish).await?;
         let (vertices, degrees) = ((outcome.graph.vertex_set(), outcome.graph.all_vertices()), &outcome.found[0]);
         let rows = || Rows::of_vertices(results::DEGREES, vertices, |at| [degrees.values()[at].into()]);
         outcome.write(rows, Audience::Everybody)?;
@@ -144,7 +144,7 @@ impl Densest {
     pub(crate) async fn run(self) -> Result<()> {
         let publish =
             async |run: &_, graph: &_, ledger: &mut _, epsilon| densest_subgraph(run, graph, ledger, epsilon).await;
-        let outcome = self.job.read()?.execute(Algorithm::DensestSubgraph.into(), publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::DensestSubgraph, publish).await?;
         let found = &outcome.found[0];
         let vertices = (outcome.graph.vertex_set(), &found.vertices[..]);
         outcome.write(|| Rows::of_vertices(results::MEMBERS, vertices, |_| []), Audience::Everybody)?;
@@ -190,7 +190,7 @@ impl Katz {
         let publish = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
             katz_centrality(run, graph, ledger, epsilon, releases).await
         };
-        let outcome = self.job.read()?.execute(Analysis::KatzCentrality, publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::KatzCentrality, publish).await?;
         let (graph, katz) = (&outcome.graph, &outcome.found[0]);
         let (damping, greatest) = (self.damping.unwrap_or(katz.default_damping()), katz.greatest_damping());
         if damping >= greatest {

@@ -8,7 +8,7 @@ use silhouette_connection::Connection;
 use silhouette_graph::{
     Epsilon, Ledger, Local, Origin, Partition, Reading, Run,
     exchange::{AnyExchange, Warning},
-    simulation::{Algorithm, Analysis, Measure, Simulation},
+    simulation::{Algorithm, Measure, Simulation},
 };
 
 use crate::{
@@ -215,14 +215,14 @@ impl Task<'_> {
     /// Runs an algorithm: `compute` is called for each worker of this process.
     pub(crate) async fn execute<F: Send + 'static>(
         self,
-        analysis: Analysis,
+        algorithm: Algorithm,
         compute: impl Compute<F>,
     ) -> Result<Outcome<F>> {
         let Self { job, graph, reading, destination } = self;
         let has_budget =
             reading.is_none() || job.local.is_none() && Partition::ledger_of_edge_list(job.input.file())?.is_some();
         // Core numbers that their owner keeps are not published, unless other workers see the steps towards them.
-        if job.is_worker() || has_budget && analysis != Algorithm::CoreNumbers.into() {
+        if job.is_worker() || has_budget && algorithm != Algorithm::CoreNumbers {
             if job.local.is_some() {
                 warn("this is not a simulation: publishing from a partition charges its ledger, and uses one worker");
             }
@@ -236,10 +236,10 @@ impl Task<'_> {
         }
 
         report_graph(&graph, reading.as_ref());
-        report_workers(analysis, job.local.unwrap_or(1) as usize, graph.vertices().len(), "--local");
+        report_workers(algorithm, job.local.unwrap_or(1) as usize, graph.vertices().len(), "--local");
         let found = simulate(&graph, job.local, job.epsilon, compute).await?;
         let _spinner = Spinner::new("comparing with the exact result");
-        let comparison = Some(Simulation::of(analysis, graph.clone()));
+        let comparison = Some(Simulation::new(algorithm, graph.clone()));
         Ok(Outcome { graph, found, comparison, destination })
     }
 }

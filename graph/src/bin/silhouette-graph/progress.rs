@@ -9,7 +9,7 @@ use std::{
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use silhouette_graph::{
     exchange::{AGREEMENT, CONFIRMATION, Progress},
-    simulation::Analysis,
+    simulation::Algorithm,
 };
 use silhouette_text::{counted, printable};
 
@@ -26,12 +26,12 @@ pub(crate) fn warn(warning: impl Display) {
 }
 
 /// Says how many workers are simulated, if the result depends on that. `flag` sets their number.
-pub(crate) fn report_workers(analysis: Analysis, workers: usize, vertices: usize, flag: &str) {
-    if analysis.depends_on_workers() {
+pub(crate) fn report_workers(algorithm: Algorithm, workers: usize, vertices: usize, flag: &str) {
+    if algorithm.depends_on_workers() {
         let workers = counted(workers, "worker", "workers");
         report(&format!("simulating {workers}; each adds noise, and {flag} sets their number"));
     }
-    if let Some(warning) = analysis.cost_warning(workers, vertices) {
+    if let Some(warning) = algorithm.cost_warning(workers, vertices) {
         warn(warning);
     }
 }

@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 use clap::{Args, ValueEnum, value_parser};
 use silhouette_graph::{
     Epsilon, Groups,
-    simulation::{Algorithm, Analysis, Measure, Simulation, Spread, WORKERS, label, plot},
+    simulation::{Algorithm, Measure, Simulation, Spread, WORKERS, label, plot},
 };
 
 use crate::{
@@ -86,14 +86,14 @@ enum Name {
     Katz,
 }
 
-impl From<Name> for Analysis {
+impl From<Name> for Algorithm {
     fn from(name: Name) -> Self {
         match name {
-            Name::Cores => Algorithm::CoreNumbers.into(),
-            Name::PublishedCores => Algorithm::PublishedCoreNumbers.into(),
-            Name::Degrees => Algorithm::Degrees.into(),
-            Name::Densest => Algorithm::DensestSubgraph.into(),
-            Name::Triangles => Algorithm::Triangles.into(),
+            Name::Cores => Self::CoreNumbers,
+            Name::PublishedCores => Self::PublishedCoreNumbers,
+            Name::Degrees => Self::Degrees,
+            Name::Densest => Self::DensestSubgraph,
+            Name::Triangles => Self::Triangles,
             Name::Clustering => Self::ClusteringCoefficient,
             Name::Histogram => Self::DegreeHistogram,
             Name::Groups => Self::EdgesBetweenGroups,
@@ -104,7 +104,7 @@ impl From<Name> for Analysis {
 
 impl Simulate {
     pub(crate) async fn run(self) -> Result<()> {
-        let analysis = Analysis::from(match (self.algorithm, self.publish) {
+        let algorithm = Algorithm::from(match (self.algorithm, self.publish) {
             (name, false) => name,
             (Name::Cores | Name::PublishedCores, true) => Name::PublishedCores,
             (_, true) => bail!("--publish is only for cores; the other algorithms always publish, so leave it out"),
@@ -116,9 +116,9 @@ impl Simulate {
         let read_groups = |path| Groups::read(path, self.by.as_deref(), graph.vertex_set());
         let groups = self.groups.as_ref().map(read_groups).transpose()?;
         let vertices = graph.vertices().len();
-        report_workers(analysis, vertices.min(self.workers as usize), vertices, "--workers");
+        report_workers(algorithm, vertices.min(self.workers as usize), vertices, "--workers");
         let spinner = Spinner::new("computing the exact result");
-        let mut simulation = Simulation::of(analysis, graph).with_workers(self.workers as usize);
+        let mut simulation = Simulation::new(algorithm, graph).with_workers(self.workers as usize);
         if let Some(groups) = groups {
             simulation = simulation.with_groups(groups);
         }
@@ -140,7 +140,7 @@ impl Simulate {
         self.rows(&spreads).print(self.format)?;
         if let Some((picture, path)) = picture.zip(self.plot.as_ref()) {
             let name = file.file_name().unwrap_or_default().to_string_lossy();
-            let title = format!("{} of {name}, {} runs for each epsilon", analysis.short_name(), self.runs);
+            let title = format!("{} of {name}, {} runs for each epsilon", algorithm.short_name(), self.runs);
             picture.write(plot(&title, &spreads).as_bytes(), Audience::Everybody)?;
             report(&format!("wrote {}", path.display()));
         }

@@ -9,7 +9,7 @@ use silhouette_graph::{
         Clustering as Found, GroupEdges, clustering_coefficient, count_triangles, degree_histogram,
         edges_between_groups,
     },
-    simulation::{Algorithm, Analysis},
+    simulation::Algorithm,
 };
 
 use crate::{
@@ -37,7 +37,7 @@ impl Triangles {
         self.job.refuse_output("the number of triangles")?;
         let publish =
             async |run: &_, graph: &_, ledger: &mut _, epsilon| count_triangles(run, graph, ledger, epsilon).await;
-        let outcome = self.job.read()?.execute(Algorithm::Triangles.into(), publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::Triangles, publish).await?;
         let found = outcome.found[0];
         let mut summary = Summary::new(self.job.format);
         summary.add_estimate("triangles", found.value, found.standard_error);
@@ -68,7 +68,7 @@ impl Clustering {
         let publish = async |run: &_, graph: &_, ledger: &mut _, epsilon| {
             clustering_coefficient(run, graph, ledger, epsilon).await
         };
-        let outcome = self.job.read()?.execute(Analysis::ClusteringCoefficient, publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::ClusteringCoefficient, publish).await?;
         let found @ Found { coefficient, triangles, paths, .. } = &outcome.found[0];
         let mut summary = Summary::new(self.job.format);
         for (name, estimate) in
@@ -99,7 +99,7 @@ impl Histogram {
     pub(crate) async fn run(self) -> Result<()> {
         let publish =
             async |run: &_, graph: &_, ledger: &mut _, epsilon| degree_histogram(run, graph, ledger, epsilon).await;
-        let outcome = self.job.read()?.execute(Analysis::DegreeHistogram, publish).await?;
+        let outcome = self.job.read()?.execute(Algorithm::DegreeHistogram, publish).await?;
         let found = &outcome.found[0];
         let mut rows = Rows::new(results::HISTOGRAM);
         let mut summary = Summary::new(self.job.format);
@@ -142,7 +142,7 @@ impl Groups {
         let publish = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
             edges_between_groups(run, graph, ledger, epsilon, &shared).await
         };
-        let outcome = task.execute(Analysis::EdgesBetweenGroups, publish).await?;
+        let outcome = task.execute(Algorithm::EdgesBetweenGroups, publish).await?;
         let found = &outcome.found[0];
         let mut rows = Rows::new(results::GROUP_EDGES);
         let mut summary = Summary::new(self.job.format);

@@ -74,7 +74,6 @@ impl AttemptRounds<'_> {
     /// Starts a round, or returns it as another worker has started it. `None` if it has failed, expired or been deleted.
     async fn start(self, round: &str, pairs: u64, value_bytes: u32) -> Result<Option<Round>, ExchangeError> {
         let spec = RoundSpec::for_workers(self.run.workers).max_pairs(pairs).values_up_to(value_bytes);
-        // Older workers ask for the default retention. They too accept the spec of the worker that came first.
         let spec = spec.deadline(ABANDONED).retention(RETENTION);
         let round = match self.run.client.start_round(self.run.id(round), &spec).await {
             Err(error) if error.known_reason() == Some(Reason::RoundSpecDiffers) => self.find(round).await?,

@@ -6,8 +6,7 @@
 //! - A worker whose arguments have changed begins the next attempt, and those who wait follow it. So a corrected command
 //!   needs no new name for its run.
 //! - A worker that gives up after it has confirmed begins the next attempt too, so that nobody completes this one.
-//! - Workers of version 0.2 publish their values at once. When one has, the others do the same.
-//! - Workers of version 0.3 offer no [`Features`], and those of 0.4 not all. The others do without what one lacks.
+//! - A worker that offers an earlier [`Revision`] is refused, unless the run is a [stored one](super::migration).
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,6 +16,7 @@ use tokio::time::timeout;
 use super::{
     AGREEMENT, CONFIRMATION, Run, Warning,
     attempts::{AttemptRounds, Interruption, is_complete},
+    migration::{check_unagreed, continue_without_agreement, is_stored_run, revision_to_offer},
 };
 use crate::{
     Ledger, LedgerError, Partition,
@@ -26,6 +26,7 @@ use crate::{
             Offer, Share, agreement_digest, common_features, compare, find_owners, planned_lookups, short_digest,
         },
     },
+    migration::Revision,
     privacy::{Attempt, Features, PlannedRelease, Proposal, Standing},
 };
 
@@ -43,8 +44,8 @@ pub(super) async fn join(
     proposal: &Proposal,
 ) -> Result<(), ExchangeError> {
     check_names(run, proposal)?;
-    if proposal.standing == Standing::Unplanned || run.state.lock().has_older_worker {
-        run.continue_without_agreement();
+    if proposal.standing == Standing::Unplanned || run.state.lock().skips_agreements {
+        continue_without_agreement(run);
         return Ok(());
     }
     let share = Share::of(graph);
@@ -174,7 +175,7 @@ impl<'a> Joining<'a> {
         }
         let attempt = match earlier {
             Some(earlier) => earlier,
-            None => self.record_new_attempt(rounds.number, round.cluster_has_plain_rounds())?,
+            None => self.record_new_attempt(rounds.number)?,
         };
         rounds.publish_offer(&round, &self.offer.in_attempt(&attempt)).await?;
         if !self.proposal.can_pay {
@@ -184,14 +185,8 @@ impl<'a> Joining<'a> {
         self.evaluate(rounds, &round, Some(attempt)).await
     }
 
-    fn record_new_attempt(&mut self, number: u32, has_plain_rounds: bool) -> Result<Attempt, LedgerError> {
-        let mut agreed = self.ledger.attempts(&self.run.name)?;
-        agreed.retain(|earlier| earlier.agreement.is_some());
-        // A round that was started under an earlier agreement may still be open, and its spec cannot change.
-        let keeps_rounds = agreed.iter().all(|earlier| earlier.settled.keeps_rounds);
-        // Releases that were drawn under an earlier agreement must give the same result again.
-        let denoises = agreed.iter().all(|earlier| earlier.settled.denoises);
-        let has_ceiling = agreed.iter().all(|earlier| earlier.settled.has_ceiling);
+    fn record_new_attempt(&mut self, number: u32) -> Result<Attempt, LedgerError> {
+        let revision = revision_to_offer(&self.ledger.attempts(&self.run.name)?);
         let attempt = Attempt {
             run: self.run.name.clone(),
             number,
@@ -202,14 +197,7 @@ impl<'a> Joining<'a> {
             agreement: None,
             lookups: None,
             shares: Vec::new(),
-            offered: Features {
-                is_current: true,
-                merges: self.proposal.plan.may_merge,
-                has_plain_rounds,
-                keeps_rounds,
-                denoises,
-                has_ceiling,
-            },
+            offered: Features { revision, merges: self.proposal.plan.may_merge, has_plain_rounds: true },
             settled: Features::default(),
         };
         self.ledger.record(&attempt)?;
@@ -236,6 +224,11 @@ impl<'a> Joining<'a> {
         if let Err(error) = compare(&self.run.name, &self.offer, &offers) {
             return Ok(Outcome::Failed(error));
         }
+        if let Some(old) = offers.iter().find(|offer| offer.features.revision < Revision::LATEST)
+            && !is_stored_run(rounds, &self.ledger.attempts(&self.run.name)?, &offers).await?
+        {
+            return Ok(Outcome::Failed(ExchangeError::WorkerTooOld(old.worker.clone())));
+        }
         self.run.state.lock().names = offers.iter().map(|offer| offer.worker.clone()).collect();
         // A worker may have withdrawn since the last look, as when this one was suspended.
         if rounds.next().offers_round().await?.is_some() && rounds.confirmed().await?.is_none() {
@@ -261,7 +254,7 @@ impl<'a> Joining<'a> {
         let capping = offers.into_iter().filter_map(|offer| Some((offer.queries?, offer.worker))).min();
         // Only the last step is scaled, which no worker publishes.
         let plan = self.proposal.agreed_plan();
-        let is_capped = plan.reads_neighbours && (plan.releases.len() > 1 || !settled.is_current);
+        let is_capped = plan.reads_neighbours && (plan.releases.len() > 1 || settled.revision < Revision::Scaling);
         match capping {
             Some((queries, worker)) if is_capped => (self.run.warn)(&Warning::Capped { worker, queries }),
             Some((_, worker)) if settled.merges && self.run.queries.is_none() => {
@@ -299,7 +292,7 @@ impl<'a> Joining<'a> {
                 self.adopt(owners.map_err(|_| self.run.reused())?, own.lookups, own.settled);
                 return Ok(());
             }
-            // The others may have agreed in rounds that have expired since, so they need not be of version 0.2.
+            // The others may have agreed in rounds that have expired since.
             if self.proposal.standing == Standing::New && rounds.offers_round().await?.is_none() {
                 return Err(self.run.expired(&rounds.name()));
             }
@@ -309,20 +302,8 @@ impl<'a> Joining<'a> {
                 return Ok(());
             }
         }
-        let mut rounds = AttemptRounds { run: self.run, number: 1 };
-        // Version 0.2 sets no deadline, so other workers have abandoned this run, and their agreement has expired.
-        if rounds.find(self.proposal.plan.first_round()).await?.is_some_and(|round| round.spec.deadline.is_some()) {
-            return Err(self.run.reused());
-        }
-        loop {
-            match rounds.offers_round().await? {
-                // All workers make offers, so none is of version 0.2, and they have agreed on something else.
-                Some(round) if is_complete(&round) => return Err(self.run.reused()),
-                None if rounds.number >= reached => break,
-                _ => rounds = rounds.next(),
-            }
-        }
-        self.run.continue_without_agreement();
+        check_unagreed(self.run, self.proposal.plan.first_round(), reached).await?;
+        continue_without_agreement(self.run);
         Ok(())
     }
 }

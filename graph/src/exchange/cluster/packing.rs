@@ -9,7 +9,7 @@ use crate::{Partition, exchange::Neighbours, privacy::VALUE_BYTES};
 #[derive(Debug)]
 pub(super) enum Packing {
     /// Vertex 17 has the key `vertex-17`, and this many values of 8 bytes, as
-    /// `silhouettectl round get --value-type i64` shows them. Version 0.2 knows only this.
+    /// `silhouettectl round get --value-type i64` shows them.
     Vertices(usize),
     Blocks(Blocks),
 }

@@ -13,6 +13,7 @@ use super::{
 use crate::{
     Partition, Private,
     exchange::{ExchangeError, Neighbours},
+    migration::Revision,
     privacy::{Drawing, Layout, Proposal, Standing},
 };
 
@@ -55,8 +56,8 @@ impl Run {
             }
         };
         let spec = packing.spec(graph, self.workers, access);
-        let spec = if features.keeps_rounds { spec.retention(RETENTION) } else { spec };
-        Ok((if features.is_current { spec.deadline(ABANDONED) } else { spec }, packing))
+        let spec = if features.revision >= Revision::Retention { spec.retention(RETENTION) } else { spec };
+        Ok((if features.revision >= Revision::Scaling { spec.deadline(ABANDONED) } else { spec }, packing))
     }
 
     /// Says what it means for the run that the cluster has refused to start a round, or to take this worker's values.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use pyo3::prelude::*;
 use silhouette_graph::{
     AlgorithmError, Epsilon,
-    simulation::{self, Analysis, Measure, Simulation, Spread, label},
+    simulation::{self, Algorithm, Measure, Simulation, Spread, label},
 };
 
 use super::{ExactEpsilon, Groups, Partition};
@@ -22,8 +22,8 @@ type Runs = Vec<(ExactEpsilon, Figures)>;
 /// A warning if simulating this many workers takes much time and memory.
 #[pyfunction]
 pub(crate) fn cost_warning(partition: &Partition, algorithm: &str, workers: usize) -> PyResult<Option<String>> {
-    let analysis: Analysis = algorithm.parse().map_err(raise)?;
-    Ok(analysis.cost_warning(workers, partition.0.vertices().len()))
+    let algorithm: Algorithm = algorithm.parse().map_err(raise)?;
+    Ok(algorithm.cost_warning(workers, partition.0.vertices().len()))
 }
 
 /// Runs an algorithm this often for each epsilon. For each run, the future has the measures of the result, and those of
@@ -38,13 +38,13 @@ pub(crate) fn simulate<'py>(
     totals: (usize, Option<PyRef<'py, Groups>>),
     progress: Py<Progress>,
 ) -> Started<'py> {
-    let analysis: Analysis = algorithm.parse().map_err(raise)?;
+    let algorithm: Algorithm = algorithm.parse().map_err(raise)?;
     let (workers, groups) = totals;
     let (graph, groups) = (Arc::clone(&partition.0), groups.map(|groups| groups.0.clone()));
     start(py, async move {
         let total = epsilons.len() as u64 * u64::from(runs);
         progress.get().set(0, total);
-        let mut simulation = Simulation::of(analysis, (*graph).clone()).with_workers(workers);
+        let mut simulation = Simulation::new(algorithm, (*graph).clone()).with_workers(workers);
         if let Some(groups) = groups {
             simulation = simulation.with_groups(groups);
         }

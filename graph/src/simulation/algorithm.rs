@@ -1,9 +1,10 @@
 //! The names of what can be simulated.
 
-use std::{fmt, str::FromStr};
+use std::str::FromStr;
 
-/// One of the algorithms of version 0.2; [`Analysis`] has all.
+/// An algorithm that can be simulated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Algorithm {
     /// [`degrees`](crate::algorithms::degrees())
     Degrees,
@@ -15,14 +16,6 @@ pub enum Algorithm {
     DensestSubgraph,
     /// [`triangles`](crate::algorithms::triangles())
     Triangles,
-}
-
-/// An algorithm that can be simulated.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Analysis {
-    /// One of those that version 0.2 has too.
-    Basic(Algorithm),
     /// [`clustering_coefficient`](crate::algorithms::clustering_coefficient)
     ClusteringCoefficient,
     /// [`degree_histogram`](crate::algorithms::degree_histogram)
@@ -38,14 +31,23 @@ pub enum Analysis {
 #[error(
     "there is no algorithm \"{}\"; choose one of {}",
     .0.escape_debug(),
-    Analysis::all().map(Analysis::short_name).collect::<Vec<_>>().join(", ")
+    Algorithm::ALL.map(Algorithm::short_name).join(", ")
 )]
 pub struct UnknownAlgorithm(String);
 
 impl Algorithm {
     /// All of them.
-    pub const ALL: [Self; 5] =
-        [Self::Degrees, Self::CoreNumbers, Self::PublishedCoreNumbers, Self::DensestSubgraph, Self::Triangles];
+    pub const ALL: [Self; 9] = [
+        Self::Degrees,
+        Self::CoreNumbers,
+        Self::PublishedCoreNumbers,
+        Self::DensestSubgraph,
+        Self::Triangles,
+        Self::ClusteringCoefficient,
+        Self::DegreeHistogram,
+        Self::EdgesBetweenGroups,
+        Self::KatzCentrality,
+    ];
 
     /// Its name, such as `core-numbers`.
     pub const fn name(self) -> &'static str {
@@ -55,22 +57,6 @@ impl Algorithm {
             Self::PublishedCoreNumbers => "published-core-numbers",
             Self::DensestSubgraph => "densest-subgraph",
             Self::Triangles => "triangles",
-        }
-    }
-}
-
-impl Analysis {
-    /// All of them.
-    pub fn all() -> impl Iterator<Item = Self> {
-        let further =
-            [Self::ClusteringCoefficient, Self::DegreeHistogram, Self::EdgesBetweenGroups, Self::KatzCentrality];
-        Algorithm::ALL.map(Self::Basic).into_iter().chain(further)
-    }
-
-    /// Its name, such as `degree-histogram`.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Basic(algorithm) => algorithm.name(),
             Self::ClusteringCoefficient => "clustering-coefficient",
             Self::DegreeHistogram => "degree-histogram",
             Self::EdgesBetweenGroups => "edges-between-groups",
@@ -81,10 +67,10 @@ impl Analysis {
     /// Its name on the command line, such as `histogram`. Both names can be parsed.
     pub const fn short_name(self) -> &'static str {
         match self {
-            Self::Basic(Algorithm::CoreNumbers) => "cores",
-            Self::Basic(Algorithm::PublishedCoreNumbers) => "published-cores",
-            Self::Basic(Algorithm::DensestSubgraph) => "densest",
-            Self::Basic(algorithm) => algorithm.name(),
+            Self::CoreNumbers => "cores",
+            Self::PublishedCoreNumbers => "published-cores",
+            Self::DensestSubgraph => "densest",
+            Self::Degrees | Self::Triangles => self.name(),
             Self::ClusteringCoefficient => "clustering",
             Self::DegreeHistogram => "histogram",
             Self::EdgesBetweenGroups => "groups",
@@ -94,13 +80,7 @@ impl Analysis {
 
     /// Whether each worker publishes totals with noise of their own, so that fewer workers give a better result.
     pub const fn depends_on_workers(self) -> bool {
-        matches!(
-            self,
-            Self::Basic(Algorithm::Triangles)
-                | Self::ClusteringCoefficient
-                | Self::DegreeHistogram
-                | Self::EdgesBetweenGroups
-        )
+        matches!(self, Self::Triangles | Self::ClusteringCoefficient | Self::DegreeHistogram | Self::EdgesBetweenGroups)
     }
 
     /// A warning if simulating this many workers takes much time and memory.
@@ -119,35 +99,13 @@ impl Analysis {
     }
 }
 
-impl From<Algorithm> for Analysis {
-    fn from(algorithm: Algorithm) -> Self {
-        Self::Basic(algorithm)
-    }
-}
-
-impl fmt::Display for Algorithm {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
-    }
-}
-
 impl FromStr for Algorithm {
     type Err = UnknownAlgorithm;
 
     fn from_str(name: &str) -> Result<Self, UnknownAlgorithm> {
-        match name.parse()? {
-            Analysis::Basic(algorithm) => Ok(algorithm),
-            _ => Err(UnknownAlgorithm(name.to_owned())),
-        }
-    }
-}
-
-impl FromStr for Analysis {
-    type Err = UnknownAlgorithm;
-
-    fn from_str(name: &str) -> Result<Self, UnknownAlgorithm> {
-        Self::all()
-            .find(|analysis| [analysis.name(), analysis.short_name()].contains(&name))
+        Self::ALL
+            .into_iter()
+            .find(|algorithm| [algorithm.name(), algorithm.short_name()].contains(&name))
             .ok_or_else(|| UnknownAlgorithm(name.to_owned()))
     }
 }
@@ -158,19 +116,18 @@ mod tests {
 
     #[test]
     fn only_many_workers_on_a_large_graph_get_a_warning() {
-        let triangles = Analysis::from(Algorithm::Triangles);
+        let triangles = Algorithm::Triangles;
         assert!(triangles.cost_warning(7_115, 7_115).is_some());
         for (workers, vertices) in [(80, 36_692), (16, 5_000_000), (1_000_000, 34)] {
             assert_eq!(triangles.cost_warning(workers, vertices), None);
         }
-        assert_eq!(Analysis::KatzCentrality.cost_warning(7_115, 7_115), None);
+        assert_eq!(Algorithm::KatzCentrality.cost_warning(7_115, 7_115), None);
     }
 
     #[test]
     fn algorithms_are_found_by_their_names() {
         assert!(Algorithm::ALL.iter().all(|algorithm| algorithm.name().parse() == Ok(*algorithm)));
-        assert!(Analysis::all().all(|analysis| analysis.name().parse() == Ok(analysis)));
-        assert!(Analysis::all().all(|analysis| analysis.short_name().parse() == Ok(analysis)));
+        assert!(Algorithm::ALL.iter().all(|algorithm| algorithm.short_name().parse() == Ok(*algorithm)));
         assert!("k-core".parse::<Algorithm>().is_err_and(|error| error.to_string().contains("degrees, cores,")));
     }
 }

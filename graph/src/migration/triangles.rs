@@ -1,4 +1,4 @@
-//! Counts triangles as version 0.2 does, for runs that it has begun or takes part in.
+//! Counts triangles as 0.2 did, for runs that it has begun.
 //!
 //! Vertices publish their degrees, which give a public order; their whole rows of the adjacency matrix, with some bits
 //! flipped; and how many neighbours they have behind them. Then each adds up, for all pairs of neighbours behind it,
@@ -14,18 +14,18 @@
 //!
 //! All of it is counted at both ends of an edge, although the second and the last release show it at one end only.
 
-use super::{Census, variance};
 use crate::{
     AlgorithmError, Computation, Epsilon, Exchange, Ledger, Partition, Plan, Sensitivity,
     algorithms::{
         Estimate,
         order::{by_value, forward_degrees, later, positions},
+        triangles::{Census, variance},
     },
     privacy::{Ends, Flips, Form, noise_variance},
 };
 
 /// The name of the algorithm in a ledger.
-pub(super) const NAME: &str = "triangles-by-rows";
+const NAME: &str = "triangles-by-rows";
 /// Rows of more bits would need more than 128 MiB for each worker.
 const MAX_VERTICES: usize = 1 << 15;
 /// Percent of epsilon for degrees, rows, neighbours behind a vertex, and sums. Similar splits give about the same
@@ -36,7 +36,12 @@ const UNIT: f64 = 65_536.0;
 /// How many scales of its noise are added to the number of neighbours behind a vertex, to take nearly all of them.
 const MARGIN: f64 = 1.0;
 
-pub(super) async fn count(
+/// Whether a run has drawn its degrees for this way of counting, or without a plan.
+pub(crate) fn has_begun(ledger: &Ledger, run: &str) -> bool {
+    matches!(ledger.algorithm_of(run, "degrees"), Some("" | NAME))
+}
+
+pub(crate) async fn count(
     run: &impl Exchange,
     graph: &Partition,
     ledger: &mut Ledger,

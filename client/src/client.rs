@@ -1,6 +1,8 @@
 //! Defines the client, through which readers, publishers and workers reach a cluster.
 
 mod builder;
+#[cfg(test)]
+mod tests;
 
 use std::{
     collections::BTreeMap,
@@ -9,9 +11,12 @@ use std::{
 };
 
 pub use builder::ClientBuilder;
-use silhouette_proto::v1::{
-    DeleteRoundRequest, GetRoundRequest, ListRoundsRequest, SealRoundRequest, StartRoundRequest, StartRoundResponse,
-    get_round_request,
+use silhouette_proto::{
+    MINIMUM_VERSION,
+    v1::{
+        DeleteRoundRequest, GetRoundRequest, ListRoundsRequest, SealRoundRequest, StartRoundRequest,
+        StartRoundResponse, get_round_request,
+    },
 };
 
 use crate::{
@@ -61,12 +66,12 @@ pub struct Client {
 /// What a node says when it lists its rounds.
 pub(crate) struct Listing {
     pub(crate) rounds: Vec<Round>,
-    /// The limits for new rounds. Nodes before Silhouette 0.4 send none.
+    /// The limits for new rounds.
     pub(crate) limits: Limits,
     /// The node's clock, in whole seconds, unless a proxy has removed the header `date`.
     pub(crate) date: Option<SystemTime>,
-    /// The cluster's version, or 0 below version 7.
-    pub(crate) cluster_version: u32,
+    /// The cluster's version; 0 if it is below [`MINIMUM_VERSION`], and the node is too old to raise it by itself.
+    cluster_version: u32,
 }
 
 /// How a new round relates to the other parts of its list.
@@ -182,7 +187,7 @@ impl Client {
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. If other rounds are
     /// about to make room, the call first waits for that, up to the client's timeout. With [`RoundSpec::max_pairs`], a small
     /// round needs far less memory.
-    /// [`Error::Precondition`] with `UNIMPLEMENTED` if a node is too old for an option; the round then exists without it.
+    /// [`Error::Precondition`] with `UNIMPLEMENTED` if the nodes are too old, and must be updated first.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
         self.start_part(id.into(), spec, PartOptions::default()).await
     }
@@ -193,6 +198,7 @@ impl Client {
         if let (Some(spec), Some(uid)) = (&mut request.spec, options.seed_of) {
             spec.seed_of_uid = uid.to_string();
         }
+        self.check_before_start().await?;
         let ask = |connection| {
             let request = request.clone();
             async move { rounds(connection).start_round(request).await }
@@ -209,17 +215,20 @@ impl Client {
         Ok(StartRoundRequest { round_id, spec: Some(spec.to_wire()), only_worker, ..Default::default() })
     }
 
-    /// Checks that a round was started with all options of this spec.
-    pub(crate) fn started(&self, response: StartRoundResponse, spec: &RoundSpec) -> Result<Round, Error> {
-        let round = Round::from_response(response.round)?;
-        if let Some(option) = spec.dropped_option(&round.spec) {
-            let problem = format!(
-                "round {} was started without {option}, because a node is too old to know this option; omit it, or \
-                 update all nodes, run `silhouettectl cluster upgrade` and start a round with another id",
-                round.id
-            );
-            return Err(Error::precondition(Reason::Unimplemented, problem));
+    /// Fails if the nodes are too old to start a round. It asks them only if the cluster was seen below the minimum version.
+    pub(crate) async fn check_before_start(&self) -> Result<(), Error> {
+        if self.network.is_outdated() {
+            Box::pin(self.listing_before_start()).await?;
         }
+        Ok(())
+    }
+
+    /// Reads a round that was started. A client that has made no call before learns only here that the nodes are too old.
+    pub(crate) fn started(&self, response: StartRoundResponse, spec: &RoundSpec) -> Result<Round, Error> {
+        if let Some(round) = response.round.as_ref().filter(|round| round.cluster_version < MINIMUM_VERSION) {
+            return Err(nodes_too_old(&format!("round {} may lack options and is not used", round.round_id)));
+        }
+        let round = Round::from_response(response.round)?;
         self.cache.note_started(round.uid, spec.expected_lookups);
         Ok(round)
     }
@@ -342,7 +351,13 @@ impl Client {
         Ok(self.listing().await?.limits)
     }
 
-    pub(crate) async fn listing(&self) -> Result<Listing, Error> {
+    /// The listing on which a new round is based. Fails if the nodes are too old to start one.
+    pub(crate) async fn listing_before_start(&self) -> Result<Listing, Error> {
+        let listing = self.listing().await?;
+        if listing.cluster_version == 0 { Err(nodes_too_old("no round was started")) } else { Ok(listing) }
+    }
+
+    async fn listing(&self) -> Result<Listing, Error> {
         let mut listed = Vec::new();
         let mut page_token = String::new();
         loop {
@@ -361,7 +376,6 @@ impl Client {
             for round in page.rounds {
                 listed.push(Round::from_wire(round)?);
             }
-            // Nodes that do not support pages return all rounds at once.
             if page.next_page_token.is_empty() {
                 let limits = page.limits.into_iter().collect();
                 return Ok(Listing { rounds: listed, limits, date, cluster_version: page.cluster_version });
@@ -473,69 +487,12 @@ impl Client {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{
-        Add, Answers, Configuration, Create, Published,
-        lists::{KeyKind, ListBuilder},
-    };
-
-    const fn is_send_and_sync<T: Send + Sync>() {}
-
-    fn is_send<T: Send>(_: &T) {}
-
-    #[test]
-    fn handles_errors_and_results_are_send_and_sync() {
-        is_send_and_sync::<Client>();
-        is_send_and_sync::<ClientBuilder>();
-        is_send_and_sync::<Cluster>();
-        is_send_and_sync::<Error>();
-        is_send_and_sync::<Round>();
-        is_send_and_sync::<Answers>();
-        is_send_and_sync::<Published>();
-        is_send_and_sync::<Configuration>();
-        is_send_and_sync::<Watch>();
-    }
-
-    #[tokio::test]
-    async fn futures_may_be_spawned() -> Result<(), Error> {
-        let client = Client::builder().endpoint("127.0.0.1:1").build()?;
-        let uid = RoundUid::from_bytes([0; 16]);
-        let spec = RoundSpec::for_workers(1);
-        is_send(&client.start_round("r", &spec));
-        is_send(&client.publish(uid, "w", [("key", "value")]).on_progress(|_| ()).into_future());
-        is_send(&client.wait(uid).on_change(|_| ()).into_future());
-        is_send(&client.watch(uid).next());
-        is_send(&client.get_round("r"));
-        is_send(&client.list_rounds());
-        is_send(&client.seal_round(uid));
-        is_send(&client.delete_round(uid));
-        is_send(&client.get(uid, "key"));
-        is_send(&client.get_many(uid, ["key"]).on_progress(|_| ()).into_future());
-        is_send(&client.shape(uid));
-        is_send(&client.pairs(uid));
-        let series = client.series("list");
-        is_send(&series.publish([("key", "value")]).into_future());
-        let list = ListBuilder::new(KeyKind::Text).expect("a salt").finish().expect("it is in memory");
-        is_send(&series.publish_hashed(list).into_future());
-        is_send(&series.get("key"));
-        is_send(&series.check(["key"]).into_future());
-        is_send(&series.rollback());
-        is_send(&series.delete());
-        let cluster = client.cluster();
-        let member = "1".parse()?;
-        let (create, add): (Create<'_>, Add<'_>) = (cluster.create(), cluster.add(["127.0.0.1:2".parse()?]));
-        is_send(&create.into_future());
-        is_send(&add.into_future());
-        is_send(&cluster.create().check());
-        is_send(&cluster.add(["127.0.0.1:2".parse()?]).check());
-        is_send(&cluster.members());
-        is_send(&cluster.statuses());
-        is_send(&cluster.all_diagnostics());
-        is_send(&cluster.present_members());
-        is_send(&cluster.remove([member]));
-        is_send(&cluster.transfer_leader(Some(member)));
-        Ok(())
-    }
+/// The refusal to use a cluster whose nodes would silently drop the options that they do not know.
+fn nodes_too_old(outcome: &str) -> Error {
+    let problem = format!(
+        "the cluster is below version {MINIMUM_VERSION} and its nodes run an earlier release, so {outcome}; update all nodes to \
+         Silhouette {}, which raises the version by itself",
+        env!("CARGO_PKG_VERSION")
+    );
+    Error::precondition(Reason::Unimplemented, problem)
 }

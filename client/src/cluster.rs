@@ -28,7 +28,8 @@ use silhouette_proto::v1::{
 };
 use status::read_status;
 pub use status::{
-    ChainLink, ChangeKind, Check, CheckReason, Degradation, Diagnostics, DiskSpace, LoggedChange, NodeStatus, Replication, TlsStatus,
+    ChainLink, ChangeKind, Check, CheckReason, Degradation, Diagnostics, DiskSpace, LoggedChange, NodeStatus,
+    Replication, TlsStatus,
 };
 use tokio::time::{Instant, sleep};
 pub use upgrade::Upgrade;
@@ -111,13 +112,7 @@ impl Cluster {
         self.at_each_node(|node| async move {
             let request = || SetLogLevelRequest { level: level.unwrap_or_default().to_owned() };
             let ask = |connection| async move { cluster(connection).set_log_level(request()).await };
-            match self.network.call_once(&node, Call::changes("changing the log level"), ask).await {
-                Err(error) if error.is_unimplemented() => {
-                    let problem = format!("{node} cannot change its log level while it runs; update the node first");
-                    Err(Error::precondition(Reason::Unimplemented, problem))
-                }
-                outcome => outcome.map(|response| response.level),
-            }
+            Ok(self.network.call_once(&node, Call::changes("changing the log level"), ask).await?.level)
         })
         .await
     }

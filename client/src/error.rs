@@ -125,7 +125,11 @@ fn after_colon(text: Option<&str>) -> String {
 }
 
 fn grpc_code(code: &str) -> String {
-    if code == "Unknown" { String::new() } else { format!(" (is this a Silhouette server?): {code}") }
+    match code {
+        "Unknown" => String::new(),
+        "Unimplemented" => format!(" (if this is a Silhouette server, update it): {code}"),
+        _ => format!(" (is this a Silhouette server?): {code}"),
+    }
 }
 
 /// Formats a measured duration: to the millisecond below a second, to a tenth of a second below a minute, and else to the
@@ -141,11 +145,6 @@ pub(crate) fn for_people(duration: Duration) -> humantime::FormattedDuration {
 }
 
 impl Error {
-    /// Whether the node's version does not have the method that was called.
-    pub(crate) fn is_unimplemented(&self) -> bool {
-        matches!(self, Self::Foreign { code, .. } if code == "Unimplemented")
-    }
-
     /// The stable name of the error's [`Reason`], such as `ROUND_NOT_FOUND`. A newer node may send a name that this
     /// version does not know, which is returned as it is.
     pub fn reason(&self) -> &str {
@@ -341,6 +340,13 @@ mod tests {
         for shown in errors.iter().map(Error::to_string).chain(warnings.take()) {
             assert!(shown.contains(r"a\r\u{1b}[2K\u{9b}\u{202e}") && !shown.contains('\r'), "{shown:?}");
         }
+    }
+
+    #[test]
+    fn a_server_that_lacks_a_call_is_to_be_updated() {
+        let (server, code) = ("a:1".to_owned(), format!("{:?}", tonic::Code::Unimplemented));
+        let error = Error::Foreign { server, code, message: String::new(), request: None };
+        assert!(error.to_string().contains("update it"), "{error}");
     }
 
     #[test]

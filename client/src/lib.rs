@@ -95,31 +95,34 @@ mod series;
 mod settings;
 #[cfg(test)]
 mod simulation;
+mod wait;
+mod watch;
 
 pub use client::{Client, ClientBuilder};
 pub use cluster::{
-    Add, Addresses, ChainLink, ChangeKind, Check, CheckReason, Cluster, ClusterStep, Configuration, Create, Degradation,
-    Diagnostics, DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus, Recovery,
-    Replication, Term, TlsStatus, Upgrade,
+    Add, Addresses, ChainLink, ChangeKind, Check, CheckReason, Cluster, ClusterStep, Configuration, Create,
+    Degradation, Diagnostics, DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus,
+    Recovery, Replication, Term, TlsStatus, Upgrade,
 };
 pub use error::Error;
 pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid};
 pub use network::{Address, Progress};
-#[doc(hidden)]
-pub use network::{Proxies, retry_after};
 pub use publish::{Publish, Published};
 pub use refusal::Refusal;
 pub use request_id::RequestId;
 pub use retrieval::{Answers, GetMany, Method, Mode, Pairs, Shape, Traffic};
 pub use rounds::{
-    AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Revision, Round,
-    RoundChange, RoundSpec, ValueLength, ValueType, Wait, Watch, WorkerProgress, Workers,
+    AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Round, RoundSpec,
+    ValueLength, ValueType, WorkerProgress, Workers,
 };
 #[doc(hidden)]
 pub use series::ProbeHistory;
 pub use series::{
-    Baseline, CheckKeys, CheckedKeys, Edition, GetNewest, HashedDryRun, HashedList, ListSignature, Pruning,
-    PublishHashed, PublishList, PublishStep, PublishedList, Rollback, Series, SeriesAnswers,
+    Baseline, CheckKeys, CheckedKeys, Edition, GetNewest, HashedContent, HashedDryRun, HashedList, ListPublication,
+    ListSignature, Pruning, PublishHashed, PublishList, PublishStep, PublishedList, Rollback, Series, SeriesAnswers,
+    UnhashedContent,
 };
 pub use settings::Agreement;
-pub use silhouette_proto::{Feature, Reason};
+pub use silhouette_proto::Reason;
+pub use wait::Wait;
+pub use watch::{Revision, RoundChange, Watch};

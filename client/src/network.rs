@@ -33,7 +33,7 @@ use pace::Pace;
 use pending::PendingCalls;
 pub(crate) use retrying_call::RetryingCall;
 use silhouette_proto::{
-    Feature,
+    MINIMUM_VERSION,
     v1::{
         Configuration, ListMembersRequest, MemberState, cluster_client::ClusterClient,
         retrieval_client::RetrievalClient, rounds_client::RoundsClient,
@@ -44,7 +44,6 @@ pub(crate) use silhouette_tls::Dialer;
 use tokio::time::{Instant, timeout};
 use tonic::{Response, Status};
 pub(crate) use web::Web;
-pub use web::{Proxies, retry_after};
 
 #[cfg(test)]
 pub(crate) use crate::simulation::Dialer;
@@ -137,8 +136,8 @@ impl Call {
 pub(crate) struct Network {
     directory: Directory,
     settings: Settings,
-    /// Whether the cluster may have a node before Silhouette 0.4, going by its version or by a refusal.
-    has_older_node: AtomicBool,
+    /// Whether the last configuration that a node has sent was of a cluster below [`MINIMUM_VERSION`].
+    is_outdated: AtomicBool,
     pub(crate) pace: Pace,
     pending: PendingCalls,
     pub(crate) warnings: Warnings,
@@ -150,25 +149,16 @@ impl Network {
         Self {
             directory: Directory::new(endpoints, turn),
             settings,
-            has_older_node: AtomicBool::new(false),
+            is_outdated: AtomicBool::new(false),
             pace: Pace::default(),
             pending: PendingCalls::default(),
             warnings: Warnings::default(),
         }
     }
 
-    /// Whether to try requests that save round trips, but that nodes before Silhouette 0.4 refuse.
-    pub(crate) fn may_combine_calls(&self) -> bool {
-        !self.has_older_node.load(Ordering::Relaxed)
-    }
-
-    /// Whether an error shows that a node has dropped the fields that it does not know, and so finds this one missing. Such a node
-    /// is remembered.
-    pub(crate) fn note_older_node(&self, error: &Error, missed_field: &str) -> bool {
-        let Error::Refused(refusal) = error else { return false };
-        let is_older = refusal.metadata("fields").is_some_and(|fields| fields.contains(missed_field));
-        self.has_older_node.fetch_or(is_older, Ordering::Relaxed);
-        is_older
+    /// Whether the cluster was last seen below the version at which rounds can start.
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.is_outdated.load(Ordering::Relaxed)
     }
 
     pub(crate) const fn settings(&self) -> &Settings {
@@ -373,7 +363,7 @@ impl Network {
         if !configuration.members.iter().any(|member| votes(member.state)) {
             return false;
         }
-        self.has_older_node.store(!Feature::SealingPublications.is_in(configuration.version), Ordering::Relaxed);
+        self.is_outdated.store(configuration.version < MINIMUM_VERSION, Ordering::Relaxed);
         if !self.settings.discover_members {
             return true;
         }

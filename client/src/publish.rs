@@ -145,13 +145,15 @@ impl<'a> Publish<'a> {
     }
 
     /// Sends a publication of at most one chunk in a single call. That is tried once: streams are better at waiting for a
-    /// busy cluster, and all nodes accept them.
+    /// busy cluster.
     async fn try_batch(
         &mut self,
         attempts: &mut RetryingCall,
         id: [u8; 16],
     ) -> Result<Option<(RoundUid, v1::Published)>, Error> {
-        if self.chunks.len() > 1 || !self.client.network.may_combine_calls() {
+        // The answer to a batch does not show whether the nodes are too old to start a round.
+        let needs_check = matches!(self.destination, Destination::Start(..)) && self.client.network.is_outdated();
+        if self.chunks.len() > 1 || needs_check {
             return Ok(None);
         }
         let batch = EncodedBatch {
@@ -166,14 +168,7 @@ impl<'a> Publish<'a> {
             chunks_digest: self.chunks.short_commit().chunks_digest,
         };
         let request = PublishBatchRequest { worker: self.worker.clone(), encoded: Some(batch), ..Default::default() };
-        let response = match attempts.try_once(async |connection| rounds(connection).publish_batch(request).await).await
-        {
-            Err(error) if self.client.network.note_older_node(&error, "round_uid") => {
-                attempts.progressed();
-                None
-            }
-            response => response?,
-        };
+        let response = attempts.try_once(async |connection| rounds(connection).publish_batch(request).await).await?;
         let Some(v1::PublishBatchResponse { already, unchecked, round_uid }) = response else { return Ok(None) };
         let round = match &self.destination {
             Destination::Round(uid) => *uid,
@@ -192,6 +187,7 @@ impl<'a> Publish<'a> {
             Destination::Round(uid) => return Ok(*uid),
             Destination::Start(id, spec) => (self.client.start_request(id.clone(), spec)?, spec),
         };
+        self.client.check_before_start().await?;
         loop {
             let request = request.clone();
             let ask = async |connection| rounds(connection).start_round(request).await;

@@ -1,19 +1,15 @@
-//! Defines rounds, their specs and their changes.
+//! Defines rounds and their specs.
 
 mod attendance;
 mod spec;
-mod wait;
-mod watch;
 
 use std::{fmt, time::Duration};
 
 use bytes::Bytes;
 use silhouette_lists::Manifest;
-use silhouette_proto::{Feature, v1};
+use silhouette_proto::v1;
 pub use spec::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundSpec, ValueLength, ValueType, Workers};
 pub(crate) use spec::{downloads_from_wire, value_type_from_wire, value_type_to_wire};
-pub use wait::Wait;
-pub use watch::{Revision, RoundChange, Watch};
 
 use crate::{Digest, Error, HashedList, MemberId, RoundUid};
 
@@ -133,20 +129,13 @@ pub struct Round {
     pub parts: Vec<RoundUid>,
     /// Whether it is one of those other parts.
     pub is_part: bool,
-    /// The memory that it reserves on each node, in bytes. Nodes before Silhouette 0.5 give 0.
+    /// The memory that it reserves on each node, in bytes.
     pub reserved_bytes: u64,
-    /// Nodes before Silhouette 0.4 give 0.
-    cluster_version: u32,
     /// Empty until a hashed list is put into service.
     manifest: Bytes,
 }
 
 impl Round {
-    /// Whether the cluster could have started a [plain](RoundSpec::plain) round when this state was read.
-    pub const fn cluster_has_plain_rounds(&self) -> bool {
-        Feature::PlainRounds.is_in(self.cluster_version)
-    }
-
     /// What the manifest of a hashed list says; `None` for other rounds, and until the publisher has attached it.
     pub fn hashed_list(&self) -> Option<HashedList> {
         self.manifest().as_ref().map(HashedList::of)
@@ -221,7 +210,6 @@ impl Round {
             parts: round.part_uids.iter().map(|uid| read_uid(uid)).collect::<Result<_, _>>()?,
             is_part: round.is_part,
             reserved_bytes: round.reserved_bytes,
-            cluster_version: round.cluster_version,
             manifest: round.manifest,
         })
     }

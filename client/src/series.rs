@@ -5,6 +5,7 @@ mod copies;
 mod hashed;
 mod probe;
 mod pruning;
+mod publication;
 mod publish;
 mod publish_hashed;
 mod read;
@@ -22,8 +23,9 @@ pub(crate) use hashed::now_ms;
 pub use hashed::{HashedList, ListSignature};
 pub use probe::ProbeHistory;
 pub use pruning::Pruning;
-pub use publish::{PublishList, PublishedList};
-pub use publish_hashed::{HashedDryRun, PublishHashed, PublishStep};
+pub use publication::ListPublication;
+pub use publish::{PublishList, PublishedList, UnhashedContent};
+pub use publish_hashed::{HashedContent, HashedDryRun, PublishHashed, PublishStep};
 pub use read::{Edition, GetNewest, SeriesAnswers};
 pub use safeguards::Baseline;
 use silhouette_lists::{PublicKey, list_number};
@@ -161,8 +163,8 @@ impl Series {
         Err(Error::precondition(Reason::RoundNotFound, problem))
     }
 
-    /// Deletes the newest Ready round, so that readers get the one before it again. From cluster version 7 on, lists that are
-    /// still being published are deleted too, and named in a [warning](Client::take_warnings).
+    /// Deletes the newest Ready round, so that readers get the one before it again. Lists that are still being
+    /// published are deleted too, and named in a [warning](Client::take_warnings).
     ///
     /// # Errors
     /// As [`Series::check_rollback`]: a rollback never leaves readers without a list.
@@ -176,7 +178,7 @@ impl Series {
     ///
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_FOUND` if the earlier list has been deleted meanwhile, or with `LIST_REPLACED` if another
-    /// list is in service now. Nodes of 0.5 check only the former, and earlier ones neither.
+    /// list is in service now.
     pub async fn roll_back_as(&self, Rollback { deleted, restored }: &Rollback) -> Result<(), Error> {
         // A user may have taken long to confirm.
         hashed::check_not_expired(restored)?;

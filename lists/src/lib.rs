@@ -111,7 +111,7 @@ pub use search::Search;
 pub use signature::SigningKey;
 pub use signature::{KeyError, PublicKey, Signature};
 #[cfg(feature = "native")]
-pub use sizing::{CheaperLimit, ListCost, PartQueries, PartSize, RoundLimits};
+pub use sizing::{CheaperLimit, ListCost, PartSize, RoundLimits};
 #[cfg(feature = "native")]
 pub use sources::SourceSize;
 #[cfg(feature = "native")]

@@ -107,17 +107,17 @@ impl Manifest {
         self.entries
     }
 
-    /// If it has 10 to 1,024 entries: their number, rounded down to one significant digit. Silhouette 0.5 does not record it.
+    /// If it has 10 to 1,024 entries: their number, rounded down to one significant digit. Stored manifests may lack it.
     pub fn rough_entries(&self) -> Option<u64> {
         (self.rough_entries > 0).then_some(self.rough_entries.into())
     }
 
-    /// If it has more than 1,024 hexadecimal entries, all of one length: their number of digits. Silhouette 0.5 does not record it.
+    /// If it has more than 1,024 hexadecimal entries, all of one length: their number of digits. Stored manifests may lack it.
     pub fn hash_digits(&self) -> Option<usize> {
         (self.key_kind() == KeyKind::Hex && self.hash_digits > 0).then_some(self.hash_digits as usize)
     }
 
-    /// When the entries of its series last changed, in milliseconds since 1970. Silhouette 0.5 does not record it.
+    /// When the entries of its series last changed, in milliseconds since 1970. Stored manifests may lack it.
     pub fn changed_ms(&self) -> Option<u64> {
         (self.changed_ms > 0).then_some(self.changed_ms)
     }

@@ -6,7 +6,7 @@ use silhouette_proto::MAX_LIST_PARTS;
 use thiserror::Error;
 
 use crate::{
-    FINGERPRINT_BYTES, KeyKind, List, ListCost, Manifest, PartQueries, PartSize, RoundLimits, SpillError,
+    FINGERPRINT_BYTES, KeyKind, List, ListCost, Manifest, PartSize, RoundLimits, SpillError,
     bucket::Layout,
     hash::PartSalt,
     list::Load,
@@ -99,7 +99,7 @@ impl ListPlan {
         self.parts.iter().map(|part| PartSize::of(&part.layout)).collect()
     }
 
-    /// The length of its fingerprints, which may be more than was [asked for](List::plan_for).
+    /// The length of its fingerprints, which may be more than was [asked for](List::plan).
     pub const fn fingerprint_bytes(&self) -> usize {
         self.planner.fingerprint_bytes
     }
@@ -109,9 +109,9 @@ impl ListPlan {
         self.cost
     }
 
-    /// Whether it has several parts that are to answer the same queries. Their rounds must then have one seed.
+    /// Whether it has several parts. They are to answer the same queries, so their rounds must have one seed.
     pub const fn shares_queries(&self) -> bool {
-        self.parts.len() > 1 && matches!(self.planner.sizing.queries, PartQueries::Shared)
+        self.parts.len() > 1
     }
 
     /// What [`Manifest::false_hit_rate`] will be.
@@ -170,19 +170,9 @@ impl fmt::Debug for ListPlan {
 }
 
 impl List {
-    /// Like [`List::plan_for`], with a query for each part.
-    pub fn plan(self, fingerprint_bytes: usize, limits: RoundLimits) -> Result<ListPlan, FillError> {
-        self.plan_for(fingerprint_bytes, limits, PartQueries::Separate)
-    }
-
     /// Chooses the numbers of parts and buckets that make a new reader's lookup cheapest within the limits. A list with
     /// exceptions within its entries gets fingerprints of at least ten bytes.
-    pub fn plan_for(
-        self,
-        fingerprint_bytes: usize,
-        limits: RoundLimits,
-        queries: PartQueries,
-    ) -> Result<ListPlan, FillError> {
+    pub fn plan(self, fingerprint_bytes: usize, limits: RoundLimits) -> Result<ListPlan, FillError> {
         if !FINGERPRINT_BYTES.contains(&fingerprint_bytes) {
             return Err(FillError::FingerprintBytes(fingerprint_bytes));
         }
@@ -193,8 +183,7 @@ impl List {
         };
         let loads = array::from_fn(|partition| self.load_of(partition as u8..=partition as u8));
         let has_groups = !matches!(self.kind(), KeyKind::Text | KeyKind::Hex | KeyKind::Host);
-        let sizing =
-            Sizing::new(&loads, *self.value_lengths().end() as u64, has_groups, fingerprint_bytes, limits, queries);
+        let sizing = Sizing::new(&loads, *self.value_lengths().end() as u64, has_groups, fingerprint_bytes, limits);
         let mut planner = Planner { list: self, fingerprint_bytes, sizing };
         let mut planned = planner.plan_parts()?;
         if planned.is_none() && planner.sizing.is_bounded {

@@ -36,15 +36,6 @@ pub struct RoundLimits {
     pub max_bytes_per_round: u64,
 }
 
-/// How many queries a key takes in a list of several parts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PartQueries {
-    /// One for each part, as below cluster version 7.
-    Separate,
-    /// One that all parts answer. Their rounds must then have one seed.
-    Shared,
-}
-
 /// The size of a part's round.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -115,20 +106,14 @@ impl ListCost {
     }
 
     /// What this many different `text` or `hex` keys without values would cost; `None` if they do not fit the limits.
-    pub fn of_bare_keys(
-        keys: u64,
-        fingerprint_bytes: usize,
-        limits: RoundLimits,
-        queries: PartQueries,
-    ) -> Option<Self> {
+    pub fn of_bare_keys(keys: u64, fingerprint_bytes: usize, limits: RoundLimits) -> Option<Self> {
         let loads = array::from_fn(|partition| Load { entries: (keys + partition as u64) / 256, value_bytes: 0 });
-        let sizing = Sizing::new(&loads, 0, false, fingerprint_bytes, limits, queries);
+        let sizing = Sizing::new(&loads, 0, false, fingerprint_bytes, limits);
         let (parts, layout) = sizing.cheapest()?;
         Some(Self { cheaper_limit: sizing.cheaper_limit(), ..sizing.cost(parts, &layout)? })
     }
 
-    /// What the planner minimises: a new reader's bytes, and one percent more for each part. Each part takes requests of its
-    /// own, and from readers of Silhouette 0.5 also queries.
+    /// What the planner minimises: a new reader's bytes, and one percent more for each part. Each part takes requests of its own.
     pub(crate) fn score(&self) -> u64 {
         self.download_bytes.min(self.first_check_bytes()) * (100 + self.parts as u64)
     }
@@ -154,7 +139,6 @@ pub(crate) struct Sizing {
     pub(crate) has_groups: bool,
     fingerprint_bytes: usize,
     pub(crate) limits: RoundLimits,
-    pub(crate) queries: PartQueries,
 }
 
 impl Sizing {
@@ -165,7 +149,6 @@ impl Sizing {
         has_groups: bool,
         fingerprint_bytes: usize,
         limits: RoundLimits,
-        queries: PartQueries,
     ) -> Self {
         let load_of = |partitions: RangeInclusive<u8>| {
             let loads = partitions.map(|partition| loads[usize::from(partition)]);
@@ -183,7 +166,7 @@ impl Sizing {
             max_value_bytes: limits.max_value_bytes.min(u16::MAX.into()),
             max_bytes_per_round: limits.max_bytes_per_round.min(MAX_PART_BYTES),
         };
-        Self { largest_parts, longest_value, is_bounded, has_groups, fingerprint_bytes, limits, queries }
+        Self { largest_parts, longest_value, is_bounded, has_groups, fingerprint_bytes, limits }
     }
 
     /// The same list in a cluster that allows the largest parts.
@@ -239,7 +222,7 @@ impl Sizing {
         let (plan, count) = (self.allows(layout).then(|| plan_of(layout))??, parts as u64);
         Some(ListCost {
             parts,
-            query_bytes: plan.query_bytes() * if self.queries == PartQueries::Shared { 1 } else { count },
+            query_bytes: plan.query_bytes(),
             answer_bytes: count * plan.answer_bytes(),
             hint_bytes: count * plan.hint_bytes(),
             download_bytes: count * plan.encoding_bytes(),
@@ -308,7 +291,7 @@ mod tests {
     const RAISED: RoundLimits = RoundLimits { max_bytes_per_round: MAX_PART_BYTES, ..DEFAULT };
 
     fn cost(keys: u64, fingerprint_bytes: usize, limits: RoundLimits) -> ListCost {
-        ListCost::of_bare_keys(keys, fingerprint_bytes, limits, PartQueries::Shared).expect("they fit")
+        ListCost::of_bare_keys(keys, fingerprint_bytes, limits).expect("they fit")
     }
 
     proptest! {
@@ -317,35 +300,27 @@ mod tests {
         /// Sizes are drawn by the parts that they fill, since the costly lists were those that nearly fill theirs. With more
         /// than twelve, a list may have no further part to turn to.
         ///
-        /// Costs do not grow evenly, so a shorter list can take up to about 8 % more bytes. The planner also ignores memory. If
-        /// a further part needs its own query and the limit is low, it may take two thirds more memory to avoid that part.
+        /// Costs do not grow evenly, so a shorter list can take up to about 8 % more bytes. The planner also ignores memory.
         #[test]
         fn a_shorter_list_never_costs_much_more(
             filled_parts in prop_oneof![0.0001..1.0, 0.5..4.0, 4.0..11.0],
             growth in 1.0..1.1,
             fingerprint_bytes in 5_usize..=16,
             mebibytes in 16_u64..=1_400,
-            queries in prop_oneof![Just(PartQueries::Separate), Just(PartQueries::Shared)],
         ) {
             let limits = RoundLimits { max_bytes_per_round: mebibytes << 20, ..DEFAULT };
             let keys = filled_parts * limits.max_bytes_per_round as f64 / fingerprint_bytes as f64;
-            let cost = |keys: f64| ListCost::of_bare_keys(keys as u64, fingerprint_bytes, limits, queries).unwrap();
+            let cost = |keys: f64| ListCost::of_bare_keys(keys as u64, fingerprint_bytes, limits).unwrap();
             let (shorter, longer) = (cost(keys), cost(keys * growth));
             prop_assert!(shorter.first_check_bytes() * 100 <= longer.first_check_bytes() * 110, "{shorter:?} {longer:?}");
-            let memory_percent = if queries == PartQueries::Shared { 150 } else { 200 };
-            prop_assert!(shorter.memory_bytes * 100 <= longer.memory_bytes * memory_percent, "{shorter:?} {longer:?}");
+            prop_assert!(shorter.memory_bytes * 100 <= longer.memory_bytes * 150, "{shorter:?} {longer:?}");
         }
     }
 
     #[test]
     fn a_list_that_nearly_fills_a_part_gets_two() {
-        for queries in [PartQueries::Separate, PartQueries::Shared] {
-            let cost = ListCost::of_bare_keys(24_500_000, 10, DEFAULT, queries).unwrap();
-            assert!(
-                cost.parts == 2 && cost.first_check_bytes() < 300_000 && cost.memory_bytes < 600_000_000,
-                "{cost:?}"
-            );
-        }
+        let cost = cost(24_500_000, 10, DEFAULT);
+        assert!(cost.parts == 2 && cost.first_check_bytes() < 300_000 && cost.memory_bytes < 600_000_000, "{cost:?}");
     }
 
     #[test]

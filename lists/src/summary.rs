@@ -80,7 +80,7 @@ pub struct ListSummary {
     pub covered: Tally,
     /// Entries that were dropped, since an exception or the allowlist exempts them.
     pub freed: Tally,
-    /// Exceptions that lie within an entry. Readers of Silhouette 0.5 overlook them.
+    /// Exceptions that lie within an entry.
     pub holes: Tally,
     /// Domains of one label, which were skipped since they would cover a whole top-level domain.
     pub single_label: Tally,
@@ -102,8 +102,7 @@ impl List {
             lines.push(freed.line("exempted", "entry", "entries"));
         }
         if holes.count > 0 {
-            let note = if kind == KeyKind::Domain { "; readers of version 0.5 ignore these" } else { "" };
-            lines.push(holes.line("exceptions within entries", "exception", "exceptions") + note);
+            lines.push(holes.line("exceptions within entries", "exception", "exceptions"));
         }
         if *repeated > 0 {
             lines.push(format!("repeated: {repeated} of the entries that were read"));

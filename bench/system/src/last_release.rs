@@ -22,40 +22,34 @@ const PAIRS_OF_TURNS: usize = 5;
 const LONE_ROUNDS: usize = 41;
 /// The same guard as for the workloads in bench/release.
 const MAX_PROCESSOR_TIME_RATIO: f64 = 1.25;
-/// The release beside which there are targets.
-const BASELINE: &str = "0.8";
 
 /// What both builds did, measured in direct succession.
 struct Measure {
     name: &'static str,
     unit: &'static str,
     guard: Option<f64>,
-    target: Option<f64>,
 }
 
 /// In the order of the figures that [`take_turns`] returns.
 const MEASURES: [Measure; 6] = [
-    Measure { name: "a lone small round, until it is Ready", unit: "ms", guard: None, target: None },
+    Measure { name: "a lone small round, until it is Ready", unit: "ms", guard: None },
     Measure {
         name: "32 rounds at once: the nodes' processor time per round",
         unit: "ms",
         guard: Some(MAX_PROCESSOR_TIME_RATIO),
-        target: None,
     },
     Measure {
         name: "with default values: the nodes' processor time per round",
         unit: "ms",
         guard: Some(MAX_PROCESSOR_TIME_RATIO),
-        target: Some(0.9),
     },
     Measure {
         name: "with queries: the nodes' processor time per round",
         unit: "ms",
         guard: Some(MAX_PROCESSOR_TIME_RATIO),
-        target: None,
     },
-    Measure { name: "with queries: throughput", unit: "rounds/s", guard: None, target: None },
-    Measure { name: "with queries: a whole round", unit: "ms", guard: None, target: None },
+    Measure { name: "with queries: throughput", unit: "rounds/s", guard: None },
+    Measure { name: "with queries: a whole round", unit: "ms", guard: None },
 ];
 
 /// Compares the servers in two folders.
@@ -66,16 +60,13 @@ pub(crate) async fn measure(report: &mut Report, old: &Path, new: &Path) -> Resu
     for pair in 0..PAIRS_OF_TURNS {
         pairs.push(take_turns(&servers, pair % 2).await?);
     }
-    for (place, Measure { name, unit, guard, target }) in MEASURES.into_iter().enumerate() {
+    for (place, Measure { name, unit, guard }) in MEASURES.into_iter().enumerate() {
         let of_pairs = |figure: fn([f64; 2]) -> f64| pairs.iter().map(move |pair| figure(pair[place])).collect();
         let mut row = Row::median_of(DETAILS, name, unit, of_pairs(|[_, new]| new))
             .beside(&format!("Silhouette {release}"), median(of_pairs(|[old, _]| old)))
             .with_ratio(median(of_pairs(|[old, new]| new / old)));
         if let Some(most) = guard {
             row = row.ratio_guard(Bound::AtMost(most));
-        }
-        if let Some(most) = target.filter(|_| release == BASELINE) {
-            row = row.ratio_target(Bound::AtMost(most));
         }
         report.add(row)?;
     }
@@ -131,7 +122,7 @@ async fn cluster_of(server: &Path) -> Result<Cluster> {
     Ok(cluster)
 }
 
-/// The first two numbers of a server's version, such as `0.8`.
+/// The first two numbers of a server's version, such as `0.9`.
 fn release_of(server: &Path) -> Result<String> {
     let output = Command::new(server).arg("--version").output();
     let text = String::from_utf8(output.with_context(|| format!("cannot run {}", server.display()))?.stdout)?;

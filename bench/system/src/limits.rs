@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use silhouette_harness::cluster::Cluster;
-use silhouette_lists::{ListCost, PartQueries, RoundLimits};
+use silhouette_lists::{ListCost, RoundLimits};
 use silhouette_report::{
     parts::{DEFAULT_LIMITS, PLANNED},
     report::{Bound, Report, Row, grouped},
@@ -75,7 +75,7 @@ async fn measure_list(
 fn add_planned(report: &mut Report) -> Result<()> {
     let cost = |keys, fingerprint_bytes, max_bytes_per_round| {
         let limits = RoundLimits { max_value_bytes: u16::MAX.into(), max_bytes_per_round };
-        ListCost::of_bare_keys(keys, fingerprint_bytes, limits, PartQueries::Shared).context("the list does not fit")
+        ListCost::of_bare_keys(keys, fingerprint_bytes, limits).context("the list does not fit")
     };
     add_plan(report, "800 million keys, default limit", &cost(800_000_000, 5, DEFAULT_PART_BYTES)?, None)?;
     add_plan(report, "800 million keys", &cost(800_000_000, 5, PART_BYTES)?, None)?;

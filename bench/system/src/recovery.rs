@@ -147,7 +147,7 @@ async fn locked_state(report: &mut Report) -> Result<()> {
     report.add(row.target(Bound::AtMost(100.0)))
 }
 
-/// Chunks of almost 1 MiB with the shortest pairs, and a commit without their digest, as release 0.2 sends it.
+/// Chunks of almost 1 MiB with the shortest pairs, and a commit without their digest, which costs the node most.
 fn densest_upload(pairs: u32) -> Vec<v1::PublishValuesRequest> {
     use v1::publish_values_request::Part;
     const PAIRS_PER_CHUNK: usize = 100_000;

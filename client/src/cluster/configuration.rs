@@ -134,8 +134,7 @@ impl Configuration {
             term: Term(configuration.term),
             initial_members: configuration.initial_members,
             formed: configuration.formed,
-            // Silhouette 0.1 does not send it, and only supports version 1.
-            version: configuration.version.max(1),
+            version: configuration.version,
         })
     }
 }
@@ -256,8 +255,7 @@ impl Identity {
             name: identity.name,
             addresses: Addresses::from_wire(identity.addresses),
             version: identity.version,
-            // Silhouette 0.1 does not send it, and only supports version 1.
-            latest_cluster_version: identity.latest_cluster_version.max(1),
+            latest_cluster_version: identity.latest_cluster_version,
         })
     }
 }

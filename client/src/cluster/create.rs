@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::future::try_join_all;
-use silhouette_proto::v1::BootstrapRequest;
+use silhouette_proto::{MINIMUM_VERSION, v1::BootstrapRequest};
 
 use super::{
     ClusterStep, Configuration, Deadline, Identity, MemberState,
@@ -223,6 +223,13 @@ fn decide(nodes: &[(Address, Identity)], requested_id: Option<&ClusterId>) -> Re
         }
     }
     for (node, identity) in nodes {
+        if identity.latest_cluster_version < MINIMUM_VERSION {
+            let problem = format!(
+                "{node} runs silhouette {}, which does not support cluster version {MINIMUM_VERSION}; install a newer release on it",
+                identity.version
+            );
+            return Err(Error::precondition(Reason::VersionUnsupported, problem));
+        }
         let state = identity.state;
         match (&identity.cluster, requested_id) {
             (None, _) if state == MemberState::Uninitialised => {}
@@ -256,9 +263,8 @@ fn decide(nodes: &[(Address, Identity)], requested_id: Option<&ClusterId>) -> Re
 /// Chooses the cluster to resume, from those that the voters among `nodes` belong to. `views` has the configuration
 /// that each voter has applied.
 ///
-/// Several clusters can have the same name: if several hosts created a cluster at the same time, each with its own
-/// address first, Silhouette 0.1 created one cluster per host. They are distinguished by the nodes that they gave
-/// member ids to.
+/// Several clusters can have the same name: several nodes may have been bootstrapped with it, by hosts that passed
+/// different endpoints. They are distinguished by the nodes that they gave member ids to.
 fn resume(nodes: &[(Address, Identity)], views: &[(Address, Configuration)]) -> Result<Configuration, Error> {
     // Only a cluster that was formed can have rounds.
     let order = |(index, (_, view)): &(usize, &(Address, Configuration))| (view.formed, view.index, Reverse(*index));
@@ -307,7 +313,7 @@ mod tests {
             name: format!("node-{number}"),
             addresses: super::super::Addresses::default(),
             version: String::new(),
-            latest_cluster_version: 2,
+            latest_cluster_version: MINIMUM_VERSION,
         };
         (format!("node-{number}:1").parse().expect("an address"), identity)
     }
@@ -328,6 +334,13 @@ mod tests {
             decide(&[uninitialised(1), uninitialised(2), uninitialised(3)], Some(&id)).expect("allowed"),
             Creation::FromScratch
         );
+    }
+
+    #[test]
+    fn no_cluster_is_created_below_the_minimum_version() {
+        let mut nodes = [1, 2, 3].map(uninitialised);
+        nodes[2].1.latest_cluster_version = MINIMUM_VERSION - 1;
+        assert_eq!(reason(decide(&nodes, None)), Reason::VersionUnsupported);
     }
 
     #[test]

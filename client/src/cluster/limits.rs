@@ -6,7 +6,7 @@ use silhouette_proto::v1::{Limit, SetLimitsRequest};
 
 use super::Cluster;
 use crate::{
-    Error, Reason,
+    Error,
     network::{Call, cluster},
     request::with_request_id,
 };
@@ -20,11 +20,10 @@ fn read_limits(limits: Vec<Limit>) -> Limits {
 
 impl Cluster {
     /// Changes some limits for the rounds that start afterwards, and returns all that can change. A raised limit applies
-    /// only to rounds whose spec asks for it. Needs cluster version 4.
+    /// only to rounds whose spec asks for it.
     ///
     /// # Errors
-    /// [`Error::Refused`] with `INVALID_REQUEST` for an unknown name, an invalid value or an earlier cluster version;
-    /// [`Error::Precondition`] with `VERSION_UNSUPPORTED` if the nodes run an earlier release.
+    /// [`Error::Refused`] with `INVALID_REQUEST` for an unknown name or an invalid value.
     pub async fn set_limits(&self, changes: &Limits) -> Result<Limits, Error> {
         self.change_limits(changes, false).await
     }
@@ -47,14 +46,7 @@ impl Cluster {
                 async move { cluster(connection).set_limits(request).await }
             };
             let call = if dry_run { Call::reads("checking the limits") } else { Call::changes("changing the limits") };
-            match self.network.call(call, ask).await {
-                Err(error) if error.is_unimplemented() => {
-                    let problem = "the nodes run a release of silhouette whose limits can be neither read nor changed; \
-                                   install 0.3 or later on each of them first";
-                    Err(Error::precondition(Reason::VersionUnsupported, problem.to_owned()))
-                }
-                answer => Ok(read_limits(answer?.limits)),
-            }
+            Ok(read_limits(self.network.call(call, ask).await?.limits))
         })
         .await
     }

@@ -29,8 +29,8 @@ pub(super) async fn reconnect(network: &Arc<Network>) -> Result<Configuration, E
         known.leader.is_some() && nodes.iter().all(|(_, node)| is_known(node))
     };
     loop {
-        for (node, identity) in &nodes {
-            send_peers(network, node, identity, &request, deadline).await?;
+        for (node, _) in &nodes {
+            send_peers(network, node, &request, deadline).await?;
         }
         // Ask an endpoint: other members may no longer be at the address that the log has.
         let known = membership::ask(network, &nodes[0].0, deadline).await?;
@@ -52,7 +52,6 @@ pub(super) async fn reconnect(network: &Arc<Network>) -> Result<Configuration, E
 async fn send_peers(
     network: &Arc<Network>,
     node: &Address,
-    identity: &Identity,
     request: &LearnPeersRequest,
     deadline: &Deadline,
 ) -> Result<(), Error> {
@@ -61,16 +60,7 @@ async fn send_peers(
         async move { cluster(connection).learn_peers(request).await }
     };
     let call = Call::changes("sending the node the addresses of other members");
-    match RetryingCall::at(network, node.clone(), call, deadline.left()).answer(ask).await {
-        Ok(_) => Ok(()),
-        Err(error) if error.is_unimplemented() => {
-            let version = &identity.version;
-            let problem =
-                format!("{node} runs version {version}, which does not support this call; update the node first");
-            Err(Error::precondition(Reason::Unimplemented, problem))
-        }
-        Err(error) => Err(error),
-    }
+    RetryingCall::at(network, node.clone(), call, deadline.left()).answer(ask).await.map(drop)
 }
 
 /// The cluster that all these nodes are members of. Pure.

@@ -122,11 +122,6 @@ impl Recovery {
         let (network, survivor) = (&self.cluster.network, &self.survivor);
         let call = Call::changes("requesting the recovery");
         match RetryingCall::at(network, survivor.clone(), call, network.settings().timeout).answer(ask).await {
-            Err(error) if error.is_unimplemented() => {
-                let problem =
-                    format!("{survivor} runs version {}, which cannot recover; update it first", self.identity.version);
-                Err(Error::precondition(Reason::Unimplemented, problem))
-            }
             // An earlier request has arrived, and the node has its new cluster id already.
             Err(Error::Refused(refusal)) if refusal.is(Reason::WrongCluster) => Ok(()),
             answer => answer.map(drop),

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{Cluster, NodeStatus};
 use crate::{
-    Error, Reason,
+    Error,
     network::{Call, cluster},
     request::with_request_id,
 };
@@ -21,14 +21,13 @@ const POLL_PAUSE: Duration = Duration::from_millis(50);
 
 impl Cluster {
     /// Makes every member refuse some certificates and tokens, and end their open streams. This cannot be undone. The
-    /// entries are those of `revoked` in `access.yaml`. Needs cluster version 4.
+    /// entries are those of `revoked` in `access.yaml`.
     ///
     /// Returns whether any entry was new, after waiting briefly for the members to apply them. A member that is cut
     /// off does so when it is back; until then it counts fewer [`revocations`](super::TlsStatus::revocations).
     ///
     /// # Errors
-    /// [`Error::Refused`] with `INVALID_REQUEST` for an invalid entry or an earlier cluster version;
-    /// [`Error::Precondition`] with `VERSION_UNSUPPORTED` if the nodes run an earlier release.
+    /// [`Error::Refused`] with `INVALID_REQUEST` for an invalid entry.
     pub async fn revoke(&self, entries: &[String]) -> Result<bool, Error> {
         with_request_id(async {
             let cluster_id = self.members().await?.cluster.to_string();
@@ -50,14 +49,7 @@ impl Cluster {
             let request = request.clone();
             async move { cluster(connection).revoke(request).await }
         };
-        match self.network.call(Call::changes("revoking"), ask).await {
-            Err(error) if error.is_unimplemented() => {
-                let problem = "the nodes run a release of silhouette that does not replicate revocations; install 0.3 \
-                               or later on each of them, and run `silhouettectl cluster upgrade`";
-                Err(Error::precondition(Reason::VersionUnsupported, problem.to_owned()))
-            }
-            answer => answer,
-        }
+        self.network.call(Call::changes("revoking"), ask).await
     }
 
     async fn wait_for_revocations(&self, count: u64) {

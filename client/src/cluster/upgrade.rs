@@ -62,8 +62,7 @@ impl Cluster {
     async fn raise_version(&self, dry_run: bool) -> Result<u32, Error> {
         with_request_id(async {
             let current = self.members().await?;
-            // Checked here, because a leader that runs silhouette 0.1 does not support the call, and any older leader
-            // takes its own latest version for the latest that there is.
+            // Checked here, because a leader of an earlier release takes its own latest version for the latest that there is.
             if let Some(Upgrade { version, waits_for }) =
                 current.upgrade().or_else(|| current.upgrade_to(LATEST_VERSION))
                 && !waits_for.is_empty()

@@ -1,8 +1,9 @@
 //! Where a server is: at a client address, which speaks gRPC, or at a URL, which serves only readers.
 
-use std::{fmt, net::IpAddr, str::FromStr, sync::Arc};
+use std::{fmt, str::FromStr, sync::Arc};
 
 use http::{Uri, uri::Authority};
+use silhouette_http::is_loopback;
 use url::Url;
 
 use crate::Error;
@@ -49,12 +50,6 @@ impl Address {
     pub(crate) fn is_loopback(&self) -> bool {
         self.0.parse().is_ok_and(|uri| is_loopback(&uri))
     }
-}
-
-/// Whether the host of a URI is this machine.
-pub(super) fn is_loopback(uri: &Uri) -> bool {
-    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
 impl FromStr for Address {

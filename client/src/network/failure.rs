@@ -175,7 +175,10 @@ impl AttemptErrors {
         if let Failure::Refused(refusal) = &failure {
             // A temporary refusal says more about the call than one that is only due to a single node's state.
             let is_temporary = |refusal: &Refusal| refusal.try_again() == TryAgain::Repeat;
-            if is_temporary(refusal) || !self.refused.as_ref().is_some_and(is_temporary) {
+            // A referral to the leader must not hide which members the leader is waiting for.
+            let hides_upgrade = refusal.is(Reason::NotLeader)
+                && self.refused.as_ref().is_some_and(|earlier| earlier.is(Reason::UpgradePending));
+            if !hides_upgrade && (is_temporary(refusal) || !self.refused.as_ref().is_some_and(is_temporary)) {
                 self.refused = Some(refusal.clone());
             }
         }
@@ -281,6 +284,17 @@ mod tests {
     fn a_refusal_takes_precedence_over_a_failed_connection() {
         let failures = [refused(Reason::NoLeader), Failure::NotSent("connection refused".to_owned())];
         assert_eq!(conclude(failures, true).known_reason(), Some(Reason::NoLeader));
+    }
+
+    #[test]
+    fn a_pending_upgrade_is_retried_and_its_message_ends_the_call() {
+        assert_eq!(refused(Reason::UpgradePending).try_again(), TryAgain::Repeat);
+        let down = Failure::NotSent("connection refused".to_owned());
+        let error = conclude([refused(Reason::UpgradePending), down], true);
+        assert_eq!((error.known_reason(), &*error.to_string()), (Some(Reason::UpgradePending), "sentence"));
+        // Publications go to the leader, to which the other nodes only refer them.
+        let error = conclude([refused(Reason::UpgradePending), refused(Reason::NotLeader)], true);
+        assert_eq!(error.known_reason(), Some(Reason::UpgradePending));
     }
 
     #[test]

@@ -7,8 +7,6 @@
 
 mod connector;
 mod frames;
-mod proxies;
-mod retry_after;
 mod status;
 
 use std::{
@@ -32,8 +30,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioTimer},
 };
 use parking_lot::Mutex;
-pub use proxies::Proxies;
-pub use retry_after::retry_after;
+use silhouette_http::{Proxies, retry_after};
 use silhouette_tls::{ServerName, TlsError, WebTls};
 use tokio::time::Instant;
 use tonic::body::Body;
@@ -77,7 +74,7 @@ impl Web {
     ) -> Result<Self, Error> {
         let proxies = Proxies::read(|name| env::var(name).ok());
         for url in endpoints.iter().filter(|endpoint| endpoint.is_url() && !endpoint.is_loopback()) {
-            proxies.named_for(url.as_str())?;
+            proxies.named_for(url.as_str()).map_err(|error| Error::InvalidArgument(error.to_string()))?;
         }
         Ok(Self { proxies, dialer, tls, server_name, dial_timeout, open_timeout, holds: Mutex::default() })
     }

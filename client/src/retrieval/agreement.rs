@@ -24,7 +24,6 @@ pub(crate) async fn describe(
     round: &RoundName,
 ) -> Result<Shape, Error> {
     let request = request_for(round);
-    // The id is left out of the vote, since nodes before Silhouette 0.4 do not send it.
     let shape = ask(network, agreement, route, &request, |response| read(&response)).await?;
     match round {
         RoundName::Uid(uid) if *uid != shape.uid() => {

@@ -28,8 +28,6 @@ pub(crate) struct CachedRound {
     pub(super) encryptor: OnceCell<Encryptor>,
     /// Created from the hint, which is fetched while the first query is under way.
     pub(super) decryptor: Slot<Decryptor>,
-    /// Whether a node has turned out to take only one query in a call.
-    pub(super) has_older_node: AtomicBool,
     /// Downloaded when it is first needed.
     pub(super) encoding: Slot<Download>,
     /// Queries since the last attempt at a download, including dummies and the copies for a majority.
@@ -51,7 +49,6 @@ impl CachedRound {
             is_agreed: AtomicBool::new(false),
             encryptor: OnceCell::new(),
             decryptor: Slot::default(),
-            has_older_node: AtomicBool::new(false),
             encoding,
             queries: AtomicU64::new(0),
             others,

@@ -46,15 +46,12 @@ impl Download {
 ///
 /// Returns `None` whatever goes wrong. The separate calls then retry, resume and report errors.
 pub(crate) async fn download_when_ready(network: &Arc<Network>, cache: &RoundCache, uid: RoundUid) -> Option<Round> {
-    if !network.may_combine_calls() {
-        return None;
-    }
     network.refresh_if_due();
     let request = DownloadEncodingRequest { round_uid: uid.to_string(), wait: true, ..Default::default() };
     let mut attempts =
         RetryingCall::anywhere(network, Call::reads("waiting for the round"), network.settings().timeout);
     let opened = attempts.try_once(async |connection| retrieval(connection).download_encoding(request).await).await;
-    let mut parts = opened.inspect_err(|error| _ = network.note_older_node(error, "encoding_digest")).ok()??;
+    let mut parts = opened.ok()??;
     let time_limit = attempts.attempt_timeout();
 
     let mut message = timeout(time_limit, parts.message()).await.ok()?.ok()??;

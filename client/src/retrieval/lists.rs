@@ -52,11 +52,6 @@ pub(crate) async fn choose_list(
         };
         step = match answer {
             Ok(response) => choice.rules.on_response(response).map_err(Error::of_list)?,
-            // The node has dropped the field that it does not know, and misses a round.
-            Err(Error::Refused(refusal)) if refusal.metadata("fields") == Some("round") => {
-                let problem = "a node is too old for series; update all nodes to Silhouette 0.4 or later";
-                return Err(Error::precondition(Reason::Unimplemented, problem.to_owned()));
-            }
             Err(error) => choice.rules.on_failure(error.reason()).map_err(Error::of_list)?.ok_or(error)?,
         };
     };
@@ -90,8 +85,7 @@ async fn ask_all(
             Err(_) => {}
         }
     }
-    // A mirror of 0.5 does not say if it excludes a series. But if it lacks a list that no other server confirms, that list was
-    // rolled back.
+    // If a mirror lacks a list that no other server confirms, that list was rolled back.
     if let Some(refusal) = withdrawn.filter(|_| doubtful.iter().all(|response| response.possibly_old)) {
         return Err(Error::Refused(refusal));
     }

@@ -6,10 +6,7 @@ use std::{
     mem::take,
     pin::Pin,
     slice,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
 };
 
 use futures_util::future::{try_join, try_join_all};
@@ -203,13 +200,13 @@ impl<'a> GetMany<'a> {
         let keys = pad_keys(self.keys.clone(), lookups).map_err(|_| Error::Randomness)?;
         let share =
             &self.parts.as_ref().map_or_else(|| Share::among(1, &source.network), |parts| Arc::clone(&parts.share));
-        let querier = Querier { source, electorate, round, target: &target, share, repeated_bytes: AtomicU64::new(0) };
+        let querier = Querier { source, electorate, round, target: &target, share };
         let report = |done| progress.set(rounds.len(), done * (query_bytes + answer_bytes));
         // Only decrypting needs the hints.
         let (decryptors, answers) = try_join(try_join_all(hints), querier.ask_all(keys, report)).await?;
         let traffic = Traffic {
             queries: lookups,
-            bytes_sent: lookups * query_bytes + querier.repeated_bytes.into_inner(),
+            bytes_sent: lookups * query_bytes,
             bytes_received: hint_bytes + lookups * answer_bytes,
         };
         let answers = Some((answers, decryptors.into()));

@@ -1,15 +1,9 @@
 //! Sends private queries, many in one call, and collects their encrypted answers.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures_util::{TryStreamExt as _, future::try_join_all, stream::FuturesOrdered};
+use futures_util::{TryStreamExt as _, stream::FuturesOrdered};
 use silhouette_lookup::{Description, QueryTarget};
 use silhouette_pir::{ClientError, Decryptor, Encryptor, Plan, QuerySecret};
 use silhouette_proto::v1::QueryResponse;
@@ -49,8 +43,6 @@ pub(super) struct Querier<'a> {
     pub(super) round: &'a CachedRound,
     pub(super) target: &'a QueryTarget,
     pub(super) share: &'a Share,
-    /// The bytes of the queries that an older server needed again for further parts.
-    pub(super) repeated_bytes: AtomicU64,
 }
 
 /// What the parts of a list share in one lookup, if each has its own queries.
@@ -104,9 +96,6 @@ impl Querier<'_> {
         let (mut keys, mut calls) = (keys.into_iter(), FuturesOrdered::new());
         let (mut answers, mut answered, mut full_calls) = (Vec::new(), 0, 0);
         loop {
-            if self.round.has_older_node.load(Ordering::Relaxed) {
-                window = Window::new(window.queries(), 1, most_calls);
-            }
             while calls.len() < window.calls() && keys.len() > 0 {
                 let own: Vec<_> = keys.by_ref().take(window.per_call()).collect();
                 // A lookup stays at one server, unless it is so large that its calls can overlap.
@@ -181,25 +170,7 @@ impl Querier<'_> {
 
     /// Sends queries to one node.
     async fn send(&self, connection: Connection, queries: &[Bytes]) -> Result<Response<QueryResponse>, Status> {
-        let call = async |request| retrieval(connection.clone()).query(request).await;
-        let mut response = call(self.target.request(queries)).await?;
-        // One at a time, since the lookup counts this as one call. A burst would fill the server's queue, and be refused.
-        let mut remaining = Vec::new();
-        for request in self.target.remaining_requests(queries, response.get_ref()) {
-            self.repeated_bytes.fetch_add(queries.len() as u64 * self.plan().query_bytes(), Ordering::Relaxed);
-            remaining.push(call(request).await?.into_inner());
-        }
-        QueryTarget::merge(response.get_mut(), remaining);
-        // A node of version 0.2 answers only the first.
-        if queries.len() > 1 && response.get_ref().further_answers.is_empty() {
-            self.round.has_older_node.store(true, Ordering::Relaxed);
-            let mut calls = Vec::new();
-            for query in queries[1..].chunks(1) {
-                calls.push(call(self.target.request(query)));
-            }
-            let further = try_join_all(calls).await?.into_iter().map(|each| each.into_inner().answer);
-            response.get_mut().further_answers = further.collect();
-        }
+        let response = retrieval(connection.clone()).query(self.target.request(queries)).await?;
         self.source.senders.lock().insert(connection.address.clone());
         Ok(response)
     }

@@ -231,8 +231,6 @@ impl RoundSpec {
     }
 
     /// Allows keys of up to this many bytes. With short keys, nodes reserve less memory.
-    ///
-    /// Needs a cluster of version 4 or later.
     #[must_use]
     pub fn keys_up_to(mut self, bytes: u32) -> Self {
         self.max_key_bytes = Some(bytes);
@@ -298,7 +296,7 @@ impl RoundSpec {
     /// Gives absent keys arbitrary values instead of reporting them. That saves 8 bytes in each row, so lookups of short
     /// values transfer several times less. Use it if clients look up only keys that were published.
     ///
-    /// Needs values of [one length](Self::values_of), and a cluster of version 3 or later.
+    /// Needs values of [one length](Self::values_of).
     #[must_use]
     pub fn leave_absent_keys_undefined(mut self) -> Self {
         self.absent_keys = AbsentKeys::Undefined;
@@ -307,8 +305,6 @@ impl RoundSpec {
 
     /// Records the type of the values, so that readers need not be told. For numbers, this also requires values of
     /// exactly 8 bytes.
-    ///
-    /// Needs a cluster of version 4 or later.
     #[must_use]
     pub fn value_type(mut self, value_type: ValueType) -> Self {
         self.value_type = Some(value_type);
@@ -316,10 +312,7 @@ impl RoundSpec {
     }
 
     /// Encodes the round with a small hint, for clients that look up only a few keys. In a million numbers, their first
-    /// lookup transfers a sixth as much, and a query takes the node up to about three times as long. Clients of
-    /// Silhouette 0.3 cannot read such a round.
-    ///
-    /// Needs a cluster of version 5 or later.
+    /// lookup transfers a sixth as much, and a query takes the node up to about three times as long.
     #[must_use]
     pub fn small_hint(mut self) -> Self {
         self.small_hint = true;
@@ -327,45 +320,11 @@ impl RoundSpec {
     }
 
     /// Makes the round plain, for workers that download everything. Nodes then sort the pairs instead of encoding them,
-    /// which is much faster. **Every reader sees all keys and values**, and there are no private queries. Clients of
-    /// Silhouette 0.3 cannot read such a round.
-    ///
-    /// Needs a cluster of version 5 or later.
+    /// which is much faster. **Every reader sees all keys and values**, and there are no private queries.
     #[must_use]
     pub fn plain(mut self) -> Self {
         self.plain = true;
         self
-    }
-
-    /// The first option of this spec that `started` lacks. A node silently drops the fields that it does not know.
-    pub(crate) fn dropped_option(&self, started: &Self) -> Option<&'static str> {
-        // Every field is named, so that a new option does not compile until it is handled here.
-        let Self {
-            workers: _,
-            max_pairs: _,
-            value_length: _,
-            on_conflict: _,
-            deadline: _,
-            on_deadline: _,
-            retention: _,
-            expected_lookups: _,
-            downloads: _,
-            absent_keys,
-            value_type,
-            max_key_bytes,
-            small_hint,
-            plain,
-            hashed,
-        } = *self;
-        let options = [
-            ("absent_keys", absent_keys != started.absent_keys),
-            ("value_type", value_type != started.value_type),
-            ("max_key_bytes", max_key_bytes.filter(|bytes| *bytes > 0) != started.max_key_bytes),
-            ("small_hint", small_hint != started.small_hint),
-            ("plain", plain != started.plain),
-            ("hashed", hashed != started.hashed),
-        ];
-        options.into_iter().find_map(|(option, differs)| differs.then_some(option))
     }
 
     pub(crate) fn to_wire(&self) -> v1::RoundSpec {
@@ -548,15 +507,5 @@ mod tests {
                 assert_eq!(RoundSpec::from_wire(spec.to_wire()).expect("a spec"), spec);
             }
         }
-    }
-
-    #[test]
-    fn options_that_an_old_node_drops_are_noticed() {
-        let started = RoundSpec::for_workers(1).values_of(8).retention(Duration::from_hours(24));
-        let asked = || RoundSpec::for_workers(1).values_of(8);
-        assert_eq!(asked().dropped_option(&started), None);
-        assert_eq!(asked().value_type(ValueType::I64).dropped_option(&started), Some("value_type"));
-        assert_eq!(asked().leave_absent_keys_undefined().dropped_option(&started), Some("absent_keys"));
-        assert_eq!(asked().small_hint().dropped_option(&started), Some("small_hint"));
     }
 }

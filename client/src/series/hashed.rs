@@ -21,7 +21,7 @@ pub struct HashedList {
     pub value_type: Option<ValueType>,
     /// Its signature, if it has one.
     pub signature: Option<ListSignature>,
-    /// When the entries of its series last changed, by the publisher's clock. Silhouette 0.5 does not record it.
+    /// When the entries of its series last changed, by the publisher's clock. `None` if its manifest does not record it.
     pub changed_at: Option<SystemTime>,
     /// The number of its parts. A lookup queries each.
     pub parts: usize,

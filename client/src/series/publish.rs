@@ -2,23 +2,22 @@
 
 use std::{
     collections::HashSet,
-    fmt,
     future::{Future, IntoFuture},
     pin::Pin,
-    time::Duration,
 };
 
 use silhouette_lists::list_number;
 use silhouette_pir::okvs::MIN_CAPACITY;
 
 use super::{
-    Baseline, Pruning, Series,
+    ListPublication, Pruning, Series,
     pruning::{Successor, expiry_of, is_list},
+    publication::ListOptions,
     replacing::{DEADLINE, list_spec, missing_memory, not_pruned, spec_within},
     safeguards::{PROTECTED_ENTRIES, Shrinkage, Suspicion, check_min_keys, judge_keys},
 };
 use crate::{
-    Error, Phase, Progress, Reason, Round, RoundSpec, ValueType,
+    Error, Phase, Progress, Reason, Round, RoundSpec,
     client::{Listing, PartOptions},
     lists::ListCost,
     publish::Chunks,
@@ -40,19 +39,17 @@ pub struct PublishedList {
 }
 
 /// Replaces the list of a series; made by [`Series::publish`], started by `.await`.
-#[must_use = "it publishes when it is awaited"]
-pub struct PublishList<'a> {
-    series: Series,
+pub type PublishList<'a> = ListPublication<'a, UnhashedContent, Progress>;
+
+/// The pairs of a [`PublishList`], and the options that only an unhashed list has.
+pub struct UnhashedContent {
     chunks: Chunks,
     longest_key: u64,
     suspicion: Option<Suspicion>,
-    /// Lacks the bounds on pairs and keys, which depend on the cluster's limits.
+    /// Lacks the options of every list, and the bounds on pairs and keys, which depend on the cluster's limits.
     spec: RoundSpec,
     may_be_empty: bool,
     is_downloaded: bool,
-    min_keys: Option<u64>,
-    baseline: Option<Baseline>,
-    observe: Box<dyn FnMut(Progress) + Send + 'a>,
 }
 
 impl Series {
@@ -89,18 +86,15 @@ impl Series {
         } else {
             spec.values_up_to(longest)
         };
-        PublishList {
-            series: self.clone(),
+        let content = UnhashedContent {
             longest_key: pairs.iter().map(|(key, _)| key.len() as u64).max().unwrap_or(0),
             suspicion: judge_keys(&pairs),
             chunks: Chunks::of(pairs, self.client.network.settings().chunk_bytes),
             spec,
             may_be_empty: false,
             is_downloaded: false,
-            min_keys: None,
-            baseline: None,
-            observe: Box::new(|_| ()),
-        }
+        };
+        PublishList::new(self, content)
     }
 
     /// Starts the round after these. If the last of them was left unfinished with the same spec, it is taken over, so
@@ -143,7 +137,7 @@ impl Series {
 }
 
 /// The `max_pairs` by which a short list shows the next publisher how many hundred pairs it has, since its capacity does not.
-/// It is never 1,024, which lists of fewer than a hundred pairs have, and all short lists of earlier releases.
+/// It is never 1,024, which lists of fewer than a hundred pairs have, and short lists that were stored without such a bound.
 fn short_list_bound(pairs: u64) -> Option<u64> {
     match pairs {
         PROTECTED_ENTRIES..MIN_CAPACITY => Some((pairs / 100 * 100 + 99).min(MIN_CAPACITY - 1)),
@@ -163,9 +157,8 @@ fn name_spare_list(mut error: Error, rounds: &[Round]) -> Error {
     let ready = rounds.iter().filter(|round| round.phase == Phase::Ready);
     let in_service = ready.clone().rfind(|round| !round.lost).map(|round| round.uid);
     let mut spare = ready.filter(|round| is_list(round) && Some(round.uid) != in_service);
-    // Before cluster version 6, nodes send 0 for every round.
     let spare_bytes: u64 = spare.clone().map(|round| round.reserved_bytes).sum();
-    let is_enough = spare_bytes == 0 || missing_memory(&error).is_none_or(|bytes| bytes <= spare_bytes);
+    let is_enough = missing_memory(&error).is_none_or(|bytes| bytes <= spare_bytes);
     if let Error::Refused(refusal) = &mut error
         && (refusal.is(Reason::MemoryBudgetExceeded) || refusal.is(Reason::TooManyRounds))
         && is_enough
@@ -177,61 +170,30 @@ fn name_spare_list(mut error: Error, rounds: &[Round]) -> Error {
     error
 }
 
-impl<'a> PublishList<'a> {
-    /// Records the type of the values, so that readers need not be told.
-    pub fn value_type(mut self, value_type: ValueType) -> Self {
-        self.spec = self.spec.value_type(value_type);
-        self
-    }
-
-    /// Lets the list expire after this long, so that readers get an error instead of a list that is out of date. If the
-    /// previous list would outlive it, that one is deleted, and so no rollback is possible.
-    pub fn retention(mut self, after_ready: Duration) -> Self {
-        self.spec.retention = Some(after_ready);
-        self
-    }
-
-    /// Encodes the list with the full hint. That suits clients that look up hundreds of keys, and clusters of version 4.
+impl PublishList<'_> {
+    /// Encodes the list with the full hint. That suits clients that look up hundreds of keys.
     pub fn full_hint(mut self) -> Self {
-        self.spec.small_hint = false;
+        self.content.spec.small_hint = false;
         self
     }
 
     /// Allows a list without pairs. Otherwise it is refused, since it usually means that an export has failed.
     pub fn allow_empty(mut self) -> Self {
-        self.may_be_empty = true;
+        self.content.may_be_empty = true;
         self
     }
 
     /// Says that the pairs come from a feed. Three pairs or fewer are then refused in place of a hundred or more, with
     /// `LIST_TOO_SHORT`, since the feed has probably sent a notice instead of its list. The lines of an HTML page are refused too.
     pub fn downloaded(mut self) -> Self {
-        self.is_downloaded = true;
+        self.content.is_downloaded = true;
         self
     }
 
     /// Says that the caller has already applied `is_html` and `suggest_flags` to the whole file.
     #[doc(hidden)]
     pub fn already_judged(mut self) -> Self {
-        self.suspicion = None;
-        self
-    }
-
-    /// Refuses a list with fewer pairs. This replaces the rule of [`PublishList::downloaded`] about notices.
-    pub fn min_keys(mut self, pairs: u64) -> Self {
-        self.min_keys = Some(pairs);
-        self
-    }
-
-    /// Fails with `LIST_REPLACED` if another list has gone into service since [`Series::baseline`].
-    pub fn baseline(mut self, baseline: Baseline) -> Self {
-        self.baseline = Some(baseline);
-        self
-    }
-
-    /// Sets a callback for progress, in bytes of pairs that are durable. Once all are, the nodes encode the list.
-    pub fn on_progress(mut self, observe: impl FnMut(Progress) + Send + 'a) -> Self {
-        self.observe = Box::new(observe);
+        self.content.suspicion = None;
         self
     }
 
@@ -252,17 +214,17 @@ impl<'a> PublishList<'a> {
     /// Reads the rounds of the series, and returns them with the new round's spec.
     fn prepare(&self) -> impl Future<Output = Result<(Vec<Round>, RoundSpec), Error>> + Send {
         // The callback is not `Sync`, so the future must not hold all of `self`.
-        let Self { series, chunks, longest_key, spec, may_be_empty, is_downloaded, min_keys, baseline, .. } = self;
-        let suspicion = &self.suspicion;
+        let (series, ListOptions { value_type, retention, min_keys, baseline }) = (&self.series, self.options);
+        let UnhashedContent { chunks, longest_key, suspicion, spec, may_be_empty, is_downloaded } = &self.content;
         async move {
-            let Listing { rounds, limits, .. } = series.client.listing().await?;
+            let Listing { rounds, limits, .. } = series.client.listing_before_start().await?;
             let (rounds, pairs) = (series.select(rounds), chunks.pairs());
             if pairs == 0 && !may_be_empty {
                 return Err(Error::InvalidArgument(format!("the new list of series {} is empty", series.name)));
             }
             series.check_unmixed(&rounds, false)?;
             baseline.map_or(Ok(()), |baseline| baseline.check(&rounds))?;
-            check_min_keys(pairs, *min_keys)?;
+            check_min_keys(pairs, min_keys)?;
             let previous = rounds.iter().rfind(|round| round.is_readable_list());
             if let Some(shrinkage) = previous.and_then(|list| Shrinkage::of(pairs, &list.id, rough_pairs(list)?)) {
                 if *is_downloaded && min_keys.is_none() && shrinkage.is_notice() {
@@ -285,7 +247,11 @@ impl<'a> PublishList<'a> {
                 None => {}
             }
             series.warn_unless_verifiable(None);
-            let mut spec = spec_within(spec.clone(), pairs, chunks.charged_bytes(), *longest_key, &limits)?;
+            let mut spec = spec.clone().retention(retention);
+            if let Some(value_type) = value_type {
+                spec = spec.value_type(value_type);
+            }
+            let mut spec = spec_within(spec, pairs, chunks.charged_bytes(), *longest_key, &limits)?;
             let is_allowed = |bound: &u64| limits.get("max_pairs").is_none_or(|limit| bound <= limit);
             spec.max_pairs = short_list_bound(pairs).filter(is_allowed).or(spec.max_pairs);
             Ok((rounds, spec))
@@ -294,7 +260,7 @@ impl<'a> PublishList<'a> {
 
     async fn run(self) -> Result<PublishedList, Error> {
         let (rounds, spec) = self.prepare().await?;
-        let Self { series, chunks, observe, .. } = self;
+        let Self { series, content: UnhashedContent { chunks, .. }, observe, .. } = self;
         let pairs = chunks.pairs();
         let round = series.start_next(&rounds, &spec).await?;
         series.upload(&round, chunks, observe).await?;
@@ -311,11 +277,5 @@ impl<'a> IntoFuture for PublishList<'a> {
 
     fn into_future(self) -> Self::IntoFuture {
         with_request_id(self.run())
-    }
-}
-
-impl fmt::Debug for PublishList<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PublishList").field("series", &self.series.name).finish_non_exhaustive()
     }
 }

@@ -4,7 +4,6 @@ mod checks;
 mod steps;
 
 use std::{
-    fmt,
     future::{Future, IntoFuture},
     pin::Pin,
     time::Duration,
@@ -13,8 +12,8 @@ use std::{
 use silhouette_lists::{DEFAULT_FINGERPRINT_BYTES, List, ListCost, PublicKey, SigningKey};
 use steps::Upload;
 
-use super::{Baseline, Pruning, PublishedList, Series, hashed::one_in};
-use crate::{Error, Progress, Reason, RoundSpec, ValueType, request::with_request_id};
+use super::{ListPublication, Pruning, PublishedList, Series, hashed::one_in, publication::ListOptions};
+use crate::{Error, Progress, Reason, RoundSpec, request::with_request_id};
 
 /// What the publisher of a hashed list is doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,24 +35,26 @@ pub enum PublishStep {
 }
 
 /// Replaces the list of a series with a hashed one; made by [`Series::publish_hashed`], started by `.await`.
-#[must_use = "it publishes when it is awaited"]
-pub struct PublishHashed<'a> {
-    publisher: Publisher,
+pub type PublishHashed<'a> = ListPublication<'a, HashedContent, PublishStep>;
+
+/// The list of a [`PublishHashed`], and the options that only a hashed list has.
+pub struct HashedContent {
     list: List,
-    observe: Box<dyn FnMut(PublishStep) + Send + 'a>,
+    hashed: HashedOptions,
 }
 
-/// The series and the options of a publication.
-struct Publisher {
-    series: Series,
+struct HashedOptions {
     key: Option<SigningKey>,
     public_key: Option<PublicKey>,
-    baseline: Option<Baseline>,
     validity: Option<Duration>,
-    min_keys: Option<u64>,
-    retention: Duration,
-    value_type: Option<ValueType>,
     fingerprint_bytes: usize,
+}
+
+/// The series and the options of a publication, without the list, which its steps consume.
+struct Publisher {
+    series: Series,
+    options: ListOptions,
+    hashed: HashedOptions,
 }
 
 /// What publishing a hashed list would do; see [`PublishHashed::dry_run`].
@@ -82,39 +83,30 @@ impl Series {
     /// [`Series`] has an example.
     ///
     /// # Errors
-    /// Before anything is uploaded, [`Error::Precondition`] with `LIST_TOO_SHORT` (see [`PublishHashed::min_keys`]),
+    /// Before anything is uploaded, [`Error::Precondition`] with `LIST_TOO_SHORT` (see [`ListPublication::min_keys`]),
     /// `LIST_NOT_SIGNED` if only the list in service is signed, `WRONG_SIGNER`, `WRONG_CLOCK` if readers with the node's time would
     /// refuse the signature, `SERIES_MIXED`, or `ROUND_TOO_LARGE`; and
     /// [`Error::Refused`] with `MEMORY_BUDGET_EXCEEDED`. Afterwards, `LIST_REPLACED` if another publisher came first, and
     /// [`Error::Inconsistent`] if the nodes have not encoded what was published. In all these cases, the previous list stays
     /// in service.
     pub fn publish_hashed<'a>(&self, list: List) -> PublishHashed<'a> {
-        let publisher = Publisher {
-            series: self.clone(),
-            key: None,
-            public_key: None,
-            baseline: None,
-            validity: None,
-            min_keys: None,
-            retention: RoundSpec::NEVER,
-            value_type: None,
-            fingerprint_bytes: DEFAULT_FINGERPRINT_BYTES,
-        };
-        PublishHashed { publisher, list, observe: Box::new(|_| ()) }
+        let hashed =
+            HashedOptions { key: None, public_key: None, validity: None, fingerprint_bytes: DEFAULT_FINGERPRINT_BYTES };
+        PublishHashed::new(self, HashedContent { list, hashed })
     }
 }
 
-impl<'a> PublishHashed<'a> {
+impl PublishHashed<'_> {
     /// Signs the list, so that readers can [verify](Series::verified_by) it. The publisher first downloads and checks the round.
     pub fn sign_with(mut self, key: SigningKey) -> Self {
-        self.publisher.key = Some(key);
+        self.content.hashed.key = Some(key);
         self
     }
 
     /// Fails with `WRONG_SIGNER` unless the list is signed for this key, which the readers have. Without it, a signing key that
     /// differs from that of the list in service causes only a warning.
     pub fn public_key(mut self, key: PublicKey) -> Self {
-        self.publisher.public_key = Some(key);
+        self.content.hashed.public_key = Some(key);
         self
     }
 
@@ -132,39 +124,9 @@ impl<'a> PublishHashed<'a> {
         Err(Error::precondition(Reason::WrongSigner, problem))
     }
 
-    /// Fails with `LIST_REPLACED` if another list has gone into service since [`Series::baseline`].
-    pub fn baseline(mut self, baseline: Baseline) -> Self {
-        self.publisher.baseline = Some(baseline);
-        self
-    }
-
     /// Sets how long the signature is valid; seven days by default. A server can replay the list for this long.
     pub fn valid_for(mut self, validity: Duration) -> Self {
-        self.publisher.validity = Some(validity);
-        self
-    }
-
-    /// Refuses a list with fewer entries. This replaces the default rules, which refuse a list if:
-    ///
-    /// - it is empty;
-    /// - it has three entries or fewer, and the list in service has a hundred or more;
-    /// - it has less than half the entries of a list in service with more than 1,024; or
-    /// - one of [several sources](silhouette_lists::ListBuilder::begin_source) is empty, or has halved from a hundred entries
-    ///   or more and so lost at least 5 % of the list.
-    pub fn min_keys(mut self, entries: u64) -> Self {
-        self.publisher.min_keys = Some(entries);
-        self
-    }
-
-    /// Lets the nodes delete the list after this long, as [`PublishList::retention`](crate::PublishList::retention) does.
-    pub fn retention(mut self, after_ready: Duration) -> Self {
-        self.publisher.retention = after_ready;
-        self
-    }
-
-    /// Records the type of the values, so that readers need not be told.
-    pub fn value_type(mut self, value_type: ValueType) -> Self {
-        self.publisher.value_type = Some(value_type);
+        self.content.hashed.validity = Some(validity);
         self
     }
 
@@ -172,20 +134,15 @@ impl<'a> PublishHashed<'a> {
     /// give a false positive about once in 200 million lookups. That suits passwords, but not a list that grants access.
     /// If an exception exempts part of an entry, a length below ten is raised to ten, with a warning.
     pub fn fingerprint_bytes(mut self, bytes: u8) -> Self {
-        self.publisher.fingerprint_bytes = bytes.into();
-        self
-    }
-
-    /// Sets a callback for progress.
-    pub fn on_progress(mut self, observe: impl FnMut(PublishStep) + Send + 'a) -> Self {
-        self.observe = Box::new(observe);
+        self.content.hashed.fingerprint_bytes = bytes.into();
         self
     }
 
     /// Checks the list, and changes nothing. Only publishing it shows whether the nodes have enough memory.
     pub async fn dry_run(self) -> Result<HashedDryRun, Error> {
-        let Upload { earlier, plan, spec, successor, .. } = self.publisher.prepare(self.list).await?;
-        let pruning = self.publisher.series.foresee_pruning(earlier, &spec, successor);
+        let publisher = Publisher { series: self.series, options: self.options, hashed: self.content.hashed };
+        let Upload { earlier, plan, spec, successor, .. } = publisher.prepare(self.content.list).await?;
+        let pruning = publisher.series.foresee_pruning(earlier, &spec, successor);
         Ok(HashedDryRun {
             spec,
             pruning,
@@ -201,13 +158,8 @@ impl<'a> IntoFuture for PublishHashed<'a> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'a>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        let Self { publisher, list, mut observe } = self;
+        let Self { series, options, content: HashedContent { list, hashed }, mut observe } = self;
+        let publisher = Publisher { series, options, hashed };
         with_request_id(async move { Box::pin(publisher.publish(list, &mut observe)).await })
-    }
-}
-
-impl fmt::Debug for PublishHashed<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PublishHashed").field("series", &self.publisher.series.name).finish_non_exhaustive()
     }
 }

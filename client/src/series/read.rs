@@ -123,8 +123,7 @@ impl Series {
     ///
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_FOUND` if no round of the series is Ready; [`Error::Precondition`] with
-    /// `UNIMPLEMENTED` if a node is too old for series, and with `LIST_NOT_SIGNED` or `LIST_EXPIRED` if the list cannot be
-    /// [verified](Series::verified_by).
+    /// `LIST_NOT_SIGNED` or `LIST_EXPIRED` if the list cannot be [verified](Series::verified_by).
     pub async fn newest(&self) -> Result<Edition, Error> {
         let route = self.client.network.begin_lookup(self.deadline);
         let finding = within(&self.client.network, self.deadline, self.find_list(route, self.mode));

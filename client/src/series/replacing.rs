@@ -60,11 +60,6 @@ pub(super) fn spec_within(
     longest_key: u64,
     limits: &Limits,
 ) -> Result<RoundSpec, Error> {
-    if limits.is_empty() {
-        let problem = "a node is too old for series; update all nodes to Silhouette 0.4 or later, and run \
-                           `silhouettectl cluster upgrade`";
-        return Err(Error::precondition(Reason::Unimplemented, problem.to_owned()));
-    }
     let capacity = public_capacity(pairs, None).map_err(|error| Error::InvalidArgument(error.to_string()))?;
     let (ValueLength::Exactly(longest_value) | ValueLength::UpTo(longest_value)) = spec.value_length;
     let (key_bytes, bytes) = (longest_key.next_power_of_two(), charged_bytes);
@@ -102,7 +97,7 @@ impl Series {
         let name = &self.name;
         let problem = if hashed {
             format!(
-                "series {name} has lists that were published without --keys, and older readers cannot read a hashed list; \
+                "series {name} has lists that were published without --keys, and a series cannot mix those with hashed lists; \
                  choose another name, or first run `silhouettectl series delete {name}`"
             )
         } else {

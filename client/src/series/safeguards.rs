@@ -24,7 +24,7 @@ pub struct Baseline(Option<RoundUid>);
 
 impl Series {
     /// Notes which list is in service. Call this before you download the next one, and pass the result to
-    /// [`PublishHashed::baseline`](crate::PublishHashed::baseline) or [`PublishList::baseline`](crate::PublishList::baseline).
+    /// [`ListPublication::baseline`](crate::ListPublication::baseline).
     /// A slow download then cannot replace the list of a later run, or undo a rollback.
     pub async fn baseline(&self) -> Result<Baseline, Error> {
         Ok(Baseline::of(&self.rounds().await?))

@@ -12,7 +12,7 @@ const HINT: &str = "the hint";
 pub(crate) const ANSWER: &str = "the answer";
 
 pub(crate) const OTHER_ENCODING: &str = "it belongs to another encoding";
-pub(crate) const WRONG_COUNT: &str = "it is not one for each query";
+pub(crate) const WRONG_COUNT: &str = "it is not one for each query; update the server";
 const WRONG_DIGEST: &str = "its digest differs from the announced one";
 
 /// A call has no more queries than a server multiplies with this many bytes of matrix in all, which takes it about a tenth of a

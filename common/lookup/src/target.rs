@@ -1,9 +1,7 @@
 //! The rounds that answer the same queries: one round, or the parts of a list that have one seed and one layout.
 
-use std::iter;
-
 use bytes::Bytes;
-use silhouette_proto::v1::{PartAnswers, PartEncoding, QueryRequest, QueryResponse};
+use silhouette_proto::v1::{PartEncoding, QueryRequest, QueryResponse};
 
 use crate::{
     Description, Inconsistency,
@@ -44,27 +42,13 @@ impl QueryTarget {
         QueryRequest { further_parts, ..self.0[0].query_request(queries) }
     }
 
-    /// A server of Silhouette 0.5 answers only for the first round. These requests then carry the same queries to the others.
-    pub fn remaining_requests(&self, queries: &[Bytes], response: &QueryResponse) -> Vec<QueryRequest> {
-        let unanswered = if response.further_parts.is_empty() { &self.0[1..] } else { &[] };
-        unanswered.iter().map(|round| round.query_request(queries)).collect()
-    }
-
-    /// Adds the responses to the [remaining requests](Self::remaining_requests), in their order.
-    pub fn merge(response: &mut QueryResponse, remaining: Vec<QueryResponse>) {
-        response.further_parts.extend(remaining.into_iter().map(|part| PartAnswers {
-            encoding_digest: part.encoding_digest,
-            answers: iter::once(part.answer).chain(part.further_answers).collect(),
-        }));
-    }
-
     /// Checks the response to this many queries, and returns for each query the encrypted answer of each round.
     pub fn read_answers(&self, mut response: QueryResponse, queries: usize) -> Result<Vec<Vec<Bytes>>, Inconsistency> {
         let further_parts = std::mem::take(&mut response.further_parts);
         let mut answers: Vec<_> =
             self.0[0].read_answers(response, queries)?.into_iter().map(|answer| vec![answer]).collect();
         if 1 + further_parts.len() != self.0.len() {
-            return Err(Inconsistency::new(ANSWER, "it is not one for each part of the list"));
+            return Err(Inconsistency::new(ANSWER, "it is not one for each part of the list; update the server"));
         }
         for (round, part) in self.0[1..].iter().zip(further_parts) {
             if part.encoding_digest.as_ref() != round.encoding_digest {

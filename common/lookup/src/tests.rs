@@ -90,13 +90,11 @@ fn one_query_opens_the_key_in_each_round_with_the_same_seed() {
     let request = target.request(&queries);
     assert_eq!(request.further_parts, [target.rounds()[1].part_encoding()]);
 
-    // This is how a server of Silhouette 0.5 answers.
     let mut response = rounds[0].answer(&request);
-    assert!(target.read_answers(response.clone(), 1).is_err());
-    let [remaining] = &target.remaining_requests(&queries, &response)[..] else { unreachable!("one is unanswered") };
-    assert_eq!((&remaining.query, &remaining.encoding_digest), (&request.query, &rounds[1].shape.encoding_digest));
-    QueryTarget::merge(&mut response, vec![rounds[1].answer(remaining)]);
-    assert!(target.remaining_requests(&queries, &response).is_empty());
+    let too_short = target.read_answers(response.clone(), 1).expect_err("a part is unanswered");
+    assert!(too_short.problem.ends_with("update the server"), "{too_short}");
+    let v1::QueryResponse { encoding_digest, answer, .. } = rounds[1].answer(&request);
+    response.further_parts.push(v1::PartAnswers { encoding_digest, answers: vec![answer] });
 
     let damages: [fn(&mut v1::PartAnswers); 2] = [|part| part.answers.clear(), |part| part.encoding_digest.clear()];
     for damage in damages {

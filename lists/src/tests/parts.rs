@@ -5,9 +5,7 @@ use silhouette_lookup::Description;
 use silhouette_proto::v1;
 
 use super::{LIMITS, Served, finish, hit, list_of, search};
-use crate::{
-    FillError, KeyKind, List, ListError, Manifest, PartQueries, PartSize, RoundLimits, bucket::Layout, draft::envelope,
-};
+use crate::{FillError, KeyKind, List, ListError, Manifest, PartSize, RoundLimits, bucket::Layout, draft::envelope};
 
 const fn rounds_of(max_bytes_per_round: u64) -> RoundLimits {
     RoundLimits { max_bytes_per_round, ..LIMITS }
@@ -100,15 +98,12 @@ fn parts_share_queries_only_if_their_seeds_attempts_plans_and_buckets_are_equal(
 
 #[test]
 fn a_plan_states_what_its_rounds_will_cost() {
-    for (part_queries, shared_queries) in [(PartQueries::Separate, false), (PartQueries::Shared, true)] {
-        let plan = bare(&hashes(8_000)).plan_for(10, rounds_of(40_000), part_queries).unwrap();
-        let (cost, served) = (plan.cost(), Served::of(&plan, "s/1", None));
-        let (round, parts) = (Description::from_wire(&served.shape).unwrap().plan, served.encodings.len() as u64);
-        let queries = if shared_queries { 1 } else { parts };
-        assert_eq!((cost.parts as u64, plan.shares_queries()), (parts, shared_queries));
-        assert_eq!(cost.further_check_bytes(), queries * round.query_bytes() + parts * round.answer_bytes());
-        assert_eq!((cost.hint_bytes, cost.memory_bytes), (parts * round.hint_bytes(), parts * round.matrix_bytes()));
-    }
+    let plan = bare(&hashes(8_000)).plan(10, rounds_of(40_000)).unwrap();
+    let (cost, served) = (plan.cost(), Served::of(&plan, "s/1", None));
+    let (round, parts) = (Description::from_wire(&served.shape).unwrap().plan, served.encodings.len() as u64);
+    assert_eq!((cost.parts as u64, plan.shares_queries()), (parts, true));
+    assert_eq!(cost.further_check_bytes(), round.query_bytes() + parts * round.answer_bytes());
+    assert_eq!((cost.hint_bytes, cost.memory_bytes), (parts * round.hint_bytes(), parts * round.matrix_bytes()));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use humantime::{format_duration, format_rfc3339_seconds};
-use silhouette_lists::{KeyKind, List, Manifest, Signature};
+use silhouette_lists::{List, Manifest, Signature};
 use silhouette_pir::okvs::MIN_CAPACITY;
 
 use super::{PublishHashed, Publisher};
@@ -26,13 +26,13 @@ const NUMBER_BYTES: usize = size_of::<u64>();
 
 impl Publisher {
     pub(super) fn check_options(&self, list: &List) -> Result<(), Error> {
-        if let Some(expected) = self.public_key {
-            PublishHashed::check_signer(self.key.as_ref(), expected)?;
+        if let Some(expected) = self.hashed.public_key {
+            PublishHashed::check_signer(self.hashed.key.as_ref(), expected)?;
         }
-        let has_numbers = self.value_type.is_some_and(ValueType::is_number);
-        let problem = if self.validity.is_some() && self.key.is_none() {
+        let has_numbers = self.options.value_type.is_some_and(ValueType::is_number);
+        let problem = if self.hashed.validity.is_some() && self.hashed.key.is_none() {
             "a validity period applies only to a signature, but no key was given to sign the list"
-        } else if self.validity == Some(Duration::ZERO) {
+        } else if self.hashed.validity == Some(Duration::ZERO) {
             "with a validity of 0, the signature would expire at once"
         } else if has_numbers && list.kept() > 0 && list.value_lengths() != (NUMBER_BYTES..=NUMBER_BYTES) {
             "the values are numbers, so every entry needs a value of 8 bytes"
@@ -69,7 +69,7 @@ impl Publisher {
     }
 
     pub(super) fn warn_of_unusual_validity(&self) {
-        match self.validity {
+        match self.hashed.validity {
             Some(short) if short < SHORTEST_USUAL_VALIDITY => self.warn(&format!(
                 "the signature is valid for less than an hour ({}); readers get errors unless the list is published again by then",
                 format_duration(short)
@@ -95,8 +95,8 @@ impl Publisher {
     ) -> Result<(), Error> {
         self.check_sources(list, manifest)?;
         let entries = list.summary().entries;
-        check_min_keys(entries, self.min_keys)?;
-        if self.min_keys.is_none() && entries == 0 {
+        check_min_keys(entries, self.options.min_keys)?;
+        if self.options.min_keys.is_none() && entries == 0 {
             return Err(too_short("the list is empty; if that is right, pass --min-keys 0"));
         }
         let Some(Round { id, .. }) = in_service else { return Ok(()) };
@@ -110,12 +110,12 @@ impl Publisher {
         let previous_entries =
             manifest.rough_entries().or(Some(previous.entries).filter(|bound| *bound > MIN_CAPACITY));
         if let Some(shrinkage) = previous_entries.and_then(|previous| Shrinkage::of(entries, id, previous)) {
-            if self.min_keys.is_none() && (shrinkage.has_halved() || shrinkage.is_notice()) {
+            if self.options.min_keys.is_none() && (shrinkage.has_halved() || shrinkage.is_notice()) {
                 return Err(shrinkage.refusal());
             }
             self.warn(&shrinkage.warning(&self.series.name));
         }
-        match (previous.signature, &self.key) {
+        match (previous.signature, &self.hashed.key) {
             (Some(_), None) => {
                 let problem = format!(
                     "nothing was published: {id} is signed, and its readers would refuse a list that is not; pass --sign-with, \
@@ -138,23 +138,17 @@ impl Publisher {
         }
         let (old, new) = (previous.key_kind, list.kind());
         if old != new {
-            let is_recent = |kind| matches!(kind, KeyKind::Url | KeyKind::Ip);
-            let advice = if is_recent(new) && !is_recent(old) {
-                "; readers of version 0.5 refuse that kind, so if you have any, roll back and publish it under a new name"
-            } else {
-                ""
-            };
-            self.warn(&format!("the keys of {id} are of the kind {old}, but the new ones are {new}{advice}"));
+            self.warn(&format!("the keys of {id} are of the kind {old}, but the new ones are {new}"));
         }
         Ok(())
     }
 
     /// Refuses a list of which one source looks like a failed download, although the others may hide that in the total.
     fn check_sources(&self, list: &List, manifest: Option<&Manifest>) -> Result<(), Error> {
-        let (key, entries) = (self.key.as_ref(), list.summary().entries);
+        let (key, entries) = (self.hashed.key.as_ref(), list.summary().entries);
         for source in list.source_sizes(manifest, key) {
             match judge_source(&source, entries) {
-                Some(Suspicion::Serious(problem)) if self.min_keys.is_none() => {
+                Some(Suspicion::Serious(problem)) if self.options.min_keys.is_none() => {
                     return Err(too_short(&format!("{problem}; to publish it anyway, pass --min-keys {entries} once")));
                 }
                 Some(Suspicion::Serious(problem) | Suspicion::Slight(problem)) => self.warn(&problem),

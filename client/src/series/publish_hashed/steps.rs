@@ -7,17 +7,13 @@
 use std::{sync::Arc, time::Duration};
 
 use silhouette_lists::{
-    FillError, List, ListCost, ListPlan, PartDraft, PartQueries, PartSize, RoundLimits, Signing, SigningKey,
-    list_number,
+    FillError, List, ListCost, ListPlan, PartDraft, PartSize, RoundLimits, Signing, SigningKey, list_number,
 };
-use silhouette_proto::{
-    Feature,
-    v1::{AttachManifestRequest, ListPart},
-};
+use silhouette_proto::v1::{AttachManifestRequest, ListPart};
 
 use super::{PublishStep, Publisher};
 use crate::{
-    Error, Limits, Phase, Progress, PublishedList, Reason, Refusal, Round, RoundSpec,
+    Error, Limits, Progress, PublishedList, Reason, Refusal, Round, RoundSpec,
     client::{Listing, PartOptions},
     network::{self, Call},
     publish::Chunks,
@@ -59,7 +55,6 @@ pub(super) struct Upload {
 struct BareKeys {
     count: u64,
     limits: RoundLimits,
-    queries: PartQueries,
 }
 
 impl BareKeys {
@@ -67,7 +62,7 @@ impl BareKeys {
     /// and its encoding beside the list.
     fn saved_bytes(self, fingerprint_bytes: usize) -> Option<u64> {
         let peak = |bytes| {
-            let cost = ListCost::of_bare_keys(self.count, bytes, self.limits, self.queries)?;
+            let cost = ListCost::of_bare_keys(self.count, bytes, self.limits)?;
             Some(cost.memory_bytes + 2 * cost.download_bytes / cost.parts as u64)
         };
         peak(fingerprint_bytes)?.checked_sub(peak(SHORTEST_FINGERPRINT_BYTES)?)
@@ -95,7 +90,7 @@ impl Upload {
 struct Attachment {
     round: Round,
     pruning: Pruning,
-    /// Whether the nodes have pruned the series in the same step, as they do from cluster version 7 on.
+    /// Whether the nodes have pruned the series in the same step, as they do for a caller with the role publisher.
     is_pruned: bool,
 }
 
@@ -109,28 +104,27 @@ struct Changes {
 impl Publisher {
     pub(super) async fn prepare(&self, list: List) -> Result<Upload, Error> {
         self.check_options(&list)?;
-        let Listing { rounds, limits, date, cluster_version } = self.series.client.listing().await?;
+        let Listing { rounds, limits, date, .. } = self.series.client.listing_before_start().await?;
         date.map_or(Ok(()), |date| self.check_clock(date))?;
         let earlier = self.series.select(rounds);
         self.series.check_unmixed(&earlier, true)?;
-        self.baseline.map_or(Ok(()), |baseline| baseline.check(&earlier))?;
+        self.options.baseline.map_or(Ok(()), |baseline| baseline.check(&earlier))?;
         let previous = in_service(&earlier);
         let manifest = previous.and_then(Round::manifest);
         self.check_successor(&list, previous, manifest.as_ref())?;
         self.warn_of_unusual_validity();
-        self.series.warn_unless_verifiable(self.key.as_ref().map(SigningKey::public_key));
-        let unchanged_since = manifest.as_ref().and_then(|manifest| list.unchanged_since(manifest, self.key.as_ref()));
+        self.series.warn_unless_verifiable(self.hashed.key.as_ref().map(SigningKey::public_key));
+        let unchanged_since =
+            manifest.as_ref().and_then(|manifest| list.unchanged_since(manifest, self.hashed.key.as_ref()));
 
         let [max_value_bytes, max_bytes_per_round] =
             ["max_value_bytes", "max_bytes_per_round"].map(|name| limits.get(name).copied().unwrap_or(u64::MAX));
-        let fingerprint_bytes = self.fingerprint_bytes;
-        let queries =
-            if Feature::SharedQueries.is_in(cluster_version) { PartQueries::Shared } else { PartQueries::Separate };
+        let fingerprint_bytes = self.hashed.fingerprint_bytes;
         let round_limits = RoundLimits { max_value_bytes, max_bytes_per_round };
         let costliest_entry = list.costliest_entry();
         let is_bare = !list.has_values() && list.summary().holes.count == 0;
-        let bare_keys = is_bare.then(|| BareKeys { count: list.kept(), limits: round_limits, queries });
-        let plan = compute(move || list.plan_for(fingerprint_bytes, round_limits, queries));
+        let bare_keys = is_bare.then(|| BareKeys { count: list.kept(), limits: round_limits });
+        let plan = compute(move || list.plan(fingerprint_bytes, round_limits));
         let plan = plan.await?.map_err(|error| match (&error, costliest_entry) {
             (FillError::TooLarge { .. } | FillError::RoundsTooSmall { .. }, Some(entry)) => {
                 Error::precondition(Reason::RoundTooLarge, format!("{error}. The largest entry is {entry}"))
@@ -151,12 +145,13 @@ impl Publisher {
         }
         let specs = plan.parts().into_iter().map(|size| self.spec_of(size, &limits));
         let spec = specs.collect::<Result<Vec<_>, _>>()?.swap_remove(0);
-        let successor = Successor { unchanged_since, public_key: self.public_key };
+        let successor = Successor { unchanged_since, public_key: self.hashed.public_key };
         Ok(Upload { earlier, plan: plan.into(), spec, successor, limits, bare_keys })
     }
 
     fn spec_of(&self, size: PartSize, limits: &Limits) -> Result<RoundSpec, Error> {
-        let spec = RoundSpec { hashed: true, ..list_spec().values_of(size.bucket_bytes).retention(self.retention) };
+        let spec =
+            RoundSpec { hashed: true, ..list_spec().values_of(size.bucket_bytes).retention(self.options.retention) };
         spec_within(spec, size.buckets.into(), size.charged_bytes, BUCKET_KEY_BYTES, limits)
     }
 
@@ -266,9 +261,6 @@ impl Publisher {
             let error = match self.series.start_after(earlier, spec, PartOptions { further_parts, seed_of: None }).await
             {
                 Ok(round) => return Ok(round),
-                Err(error) if error.known_reason() == Some(Reason::Unimplemented) => {
-                    return Err(self.undo_start().await);
-                }
                 Err(error) => error,
             };
             let spare_rounds = spare_lists.clone().flat_map(|list| list.with_parts(earlier));
@@ -281,18 +273,6 @@ impl Publisher {
         }
     }
 
-    /// A leader of 0.4 starts an ordinary round instead. That round would keep the series from ever being hashed.
-    async fn undo_start(&self) -> Error {
-        let rounds = self.series.rounds().await.unwrap_or_default();
-        let is_own = |round: &&Round| round.phase == Phase::Open && round.workers.is_empty() && !round.spec.hashed;
-        if let Some(round) = rounds.last().filter(is_own) {
-            self.series.client.delete_round(round.uid).await.ok();
-        }
-        let problem = "a node is too old for hashed lists; update all nodes to Silhouette 0.5 or later and run \
-                       `silhouettectl cluster upgrade`, or publish without --keys";
-        Error::precondition(Reason::Unimplemented, problem.to_owned())
-    }
-
     /// Describes a Ready round for the manifest. If that is to be signed, it checks the round first.
     async fn finish_part(
         &self,
@@ -302,7 +282,7 @@ impl Publisher {
     ) -> Result<ListPart, Error> {
         let client = &self.series.client;
         let shape = describe_for_manifest(client, round.uid).await?;
-        if self.key.is_some() {
+        if self.hashed.key.is_some() {
             draft.check_description(&shape).map_err(inconsistent)?;
             let (encoding, shape) = (download_table(client, &shape, observe).await?, shape.clone());
             draft = compute(move || draft.check_encoding(&shape, &encoding).map(|()| draft))
@@ -315,8 +295,13 @@ impl Publisher {
     /// The key and the times of a signature that is made now, if the list is to be signed.
     pub(super) fn signing(&self) -> Option<Signing<'_>> {
         let signed_ms = now_ms();
-        let validity_ms = u64::try_from(self.validity.unwrap_or(DEFAULT_VALIDITY).as_millis()).unwrap_or(u64::MAX);
-        self.key.as_ref().map(|key| Signing { key, signed_ms, expires_ms: signed_ms.saturating_add(validity_ms) })
+        let validity_ms =
+            u64::try_from(self.hashed.validity.unwrap_or(DEFAULT_VALIDITY).as_millis()).unwrap_or(u64::MAX);
+        self.hashed.key.as_ref().map(|key| Signing {
+            key,
+            signed_ms,
+            expires_ms: signed_ms.saturating_add(validity_ms),
+        })
     }
 
     /// Signs the manifest and puts the list into service, unless the list that it was compared with has been replaced.
@@ -339,7 +324,7 @@ impl Publisher {
             round_uid: last.uid.to_string(),
             manifest: upload.plan.dated_manifest(
                 parts.to_vec(),
-                value_type_to_wire(self.value_type),
+                value_type_to_wire(self.options.value_type),
                 signing,
                 changed_ms,
             ),
@@ -385,8 +370,8 @@ impl Publisher {
 
     /// Fails if the publisher's own round is gone, or if another list has gone into service since the series had the `earlier` rounds.
     ///
-    /// In Silhouette 0.5 only the node noticed another list, and a rollback left the own round in place. Programs expect a
-    /// refusal in those cases.
+    /// Unless a later publisher has deleted the own round, the error is the refusal that a node would give, so that programs see
+    /// the same error whichever side notices first.
     fn check_not_overtaken(&self, earlier: &[Round], rounds: &[Round], own: &Round) -> Result<(), Error> {
         let is_deleted = rounds.iter().all(|round| round.uid != own.uid);
         let list = in_service(rounds);

@@ -9,9 +9,8 @@ use tokio::{
 };
 use tonic::Streaming;
 
-use super::{Phase, Round};
 use crate::{
-    Error, RequestId, RoundUid,
+    Error, Phase, RequestId, Round, RoundUid,
     network::{Call, Failure, Link, Network, RetryingCall, rounds},
     request::with_given_request_id,
 };

@@ -1,17 +1,25 @@
 //! Reads the variables that name forward proxies. Pure.
 
+use std::net::IpAddr;
+
 use http::Uri;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use url::Url;
 
-use crate::{Error, network::address::is_loopback};
+/// The variable with this name does not hold the URL of a proxy. The message does not quote the value, which may have a password.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error(
+    "{0} is not the URL of a proxy, such as http://USER:PASSWORD@HOST:PORT; write special characters of a password with percent \
+     signs, such as %23 for #"
+)]
+pub struct ProxyError(String);
 
 /// Which URLs are reached through which proxy.
 #[derive(Debug)]
 pub struct Proxies {
     /// A malformed variable is an error only for the URLs that need it.
-    http: Option<Result<Intercept, Error>>,
-    https: Option<Result<Intercept, Error>>,
+    http: Option<Result<Intercept, ProxyError>>,
+    https: Option<Result<Intercept, ProxyError>>,
     /// Intercepts the URLs that `NO_PROXY` does not name.
     needs_proxy: Matcher,
 }
@@ -39,38 +47,39 @@ impl Proxies {
     }
 
     /// The proxy that the variables name for a URL.
-    pub fn named_for(&self, url: &str) -> Result<Option<Intercept>, Error> {
+    pub fn named_for(&self, url: &str) -> Result<Option<Intercept>, ProxyError> {
         let proxy = if url.starts_with("https:") { &self.https } else { &self.http };
         let is_excepted = url.parse().is_ok_and(|uri| self.needs_proxy.intercept(&uri).is_none());
         proxy.clone().filter(|_| !is_excepted).transpose()
     }
 
     /// The proxy for a reader's URL. Loopback has none: there it would mean the proxy's machine, and tokens are sent in plaintext.
-    pub(super) fn choose(&self, uri: &Uri) -> Result<Option<Intercept>, Error> {
+    pub fn choose(&self, uri: &Uri) -> Result<Option<Intercept>, ProxyError> {
         if is_loopback(uri) { Ok(None) } else { self.named_for(&uri.to_string()) }
     }
 }
 
-/// Reads the URL of a proxy. The error does not quote the value, which may have a password.
-fn parse(name: &str, value: &str) -> Result<Intercept, Error> {
+/// Whether the host of a URI is this machine.
+pub fn is_loopback(uri: &Uri) -> bool {
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+}
+
+/// Reads the URL of a proxy.
+fn parse(name: &str, value: &str) -> Result<Intercept, ProxyError> {
     // Some desktops write `socks`, which the matcher does not know. In `DOMAIN\user`, a backslash would begin the path.
     let value = value.replacen("socks://", "socks5://", 1).replace('\\', "%5C");
     let url = Url::parse(&if value.contains("://") { value } else { format!("http://{value}") }).ok();
     let url = url.filter(|url| matches!(url.path(), "" | "/") && url.query().or(url.fragment()).is_none());
     let intercept = |url: Url| Matcher::builder().all(url.as_str()).build().intercept(&Uri::from_static("https://a"));
-    url.and_then(intercept).ok_or_else(|| {
-        Error::InvalidArgument(format!(
-            "{name} is not the URL of a proxy, such as http://USER:PASSWORD@HOST:PORT; write special characters of a \
-             password with percent signs, such as %23 for #"
-        ))
-    })
+    url.and_then(intercept).ok_or_else(|| ProxyError(name.to_owned()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn choose(variables: &[(&str, &str)], url: &'static str) -> Result<Option<String>, Error> {
+    fn choose(variables: &[(&str, &str)], url: &'static str) -> Result<Option<String>, ProxyError> {
         let find =
             |name: &str| variables.iter().find(|(other, _)| *other == name).map(|(_, value)| (*value).to_owned());
         Ok(Proxies::read(find).choose(&Uri::from_static(url))?.map(|proxy| proxy.uri().to_string()))

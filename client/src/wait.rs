@@ -16,8 +16,9 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{Phase, Round};
-use crate::{Agreement, Client, Error, RoundUid, request::with_request_id, retrieval::download_when_ready};
+use crate::{
+    Agreement, Client, Error, Phase, Round, RoundUid, request::with_request_id, retrieval::download_when_ready,
+};
 
 /// The first and the longest pause between two reminders. A log should show a late worker soon, but stay short if the
 /// wait takes a week.

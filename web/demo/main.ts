@@ -20,10 +20,10 @@ async function stop(code: number): Promise<never> {
   process.exit(code);
 }
 
-/** Messages of `silhouettectl` name its flags, for which this command has variables. */
+/** Messages of `silhouettectl` about the user's file may name flags, for which this command has variables. */
 function explainFlags(message: string): string {
   const hint = "With make demo-browser, --keys is KEYS= and --column is COLUMN=.";
-  return /--keys|--column/.test(message) ? `${message}\n${hint}` : message;
+  return list ? `${message}\n${hint}` : message;
 }
 
 /** What to print for an error. */

@@ -47,11 +47,14 @@ export class Files {
       return hasGrown;
     };
     try {
-      // One response has all hints, except from a server of 0.5. Each encoding takes its own.
+      // One response has all hints. Each encoding takes its own.
       for (let missing = countMissing(); missing > 0; missing = countMissing()) {
         await requests.send({ ...KINDS[this.#kind], request, onMessage, outlivesCall: true });
-        if (countMissing() === missing) {
-          throw new SilhouetteError("INCONSISTENT", `the ${this.#kind} is invalid: it ends too early`);
+        if (countMissing() > (this.#kind === "hint" ? 0 : missing - 1)) {
+          throw new SilhouetteError(
+            "INCONSISTENT",
+            `the ${this.#kind} is invalid: it ends too early; update the server`,
+          );
         }
       }
       this.#areComplete = true;

@@ -19,7 +19,6 @@ type Step =
   | "read_download"
   | "begin_queries"
   | "add_query"
-  | "query_request"
   | "add_answers"
   | "open_answers"
   | "finish_queries"

@@ -47,22 +47,13 @@ async function sendToTarget(call: Call, target: number, queries: number): Promis
   let requestBytes = REQUEST_BYTES.first;
   for (let query = 0; query < queries; query++) {
     await call.deadline.yield();
-    const waiting = Number(call.native.text("add_query", "", target, requestBytes));
-    if (waiting === 0) continue;
+    const request = call.native.run("add_query", "", target, requestBytes);
+    if (request.length === 0) continue;
     const begun = performance.now();
-    await exchange(call, target, waiting);
+    call.native.run("add_answers", await call.requests.unary("Query", request), target);
     const elapsedMs = performance.now() - begun;
     if (elapsedMs < QUICK_ANSWER_MS) requestBytes = Math.min(2 * requestBytes, REQUEST_BYTES.most);
     if (elapsedMs > SLOW_ANSWER_MS) requestBytes = Math.max(requestBytes / 2, REQUEST_BYTES.first);
-  }
-}
-
-/** Sends the requests that are waiting. A server of 0.5 answers only for the first part, which leaves one for each other part. */
-async function exchange({ native, requests }: Call, target: number, waiting: number): Promise<void> {
-  while (waiting > 0) {
-    const send = (): Promise<Uint8Array> => requests.unary("Query", native.run("query_request", "", target));
-    const responses = await allOf(Array.from({ length: waiting }, send));
-    for (const response of responses) waiting = Number(native.text("add_answers", response, target));
   }
 }
 

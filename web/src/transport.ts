@@ -269,7 +269,7 @@ export class Requests {
   }
 }
 
-/** Whether the response could be due to the request's content type. A server of 0.6 answers with 400, and proxies in many ways. */
+/** Whether the response could be due to the request's content type. Proxies refuse it in many ways. */
 function mayRefuseSimpleRequest({ status, headers }: Response): boolean {
   return status !== 429 && !headers.get("content-type")?.startsWith("application/grpc-web");
 }

@@ -117,7 +117,7 @@ test("a call sends queries if the download is refused or has no route", async ()
     },
   });
   const cases: [string, Reply, number][] = [
-    ["a server of 0.5", { status: 404, headers: CORS }, 1],
+    ["a proxy without the route, but with CORS headers", { status: 404, headers: CORS }, 1],
     ["a proxy without the route, and so without CORS headers", { status: 404 }, 3],
     ["a server that forbids it", refusal(7), 1],
     ["a server with too many downloads", refusal(8, { "grpc-retry-pushback-ms": 1_000 }), 1],

@@ -1,6 +1,8 @@
 /** Lists in several parts, in Chromium. A low limit on the node's rounds makes the parts tiny. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { LocalNode } from "../demo/local-node.js";
 import { connectIn, type SeriesInPage, seriesIn } from "./chromium.js";
@@ -30,8 +32,8 @@ const testbed: Testbed = new Testbed(async () => {
 const { node, proxy } = testbed;
 
 /** For each recorded call of a method, the uids of the rounds that it names. Each is a first field of 32 bytes. */
-function askedParts(method: string, from: ReverseProxy = testbed.proxy): string[][] {
-  return from.bodies(method).map((body) => body.toString("latin1").match(/(?<=\n )[0-9a-f]{32}/g) ?? []);
+function askedParts(method: string): string[][] {
+  return testbed.proxy.bodies(method).map((body) => body.toString("latin1").match(/(?<=\n )[0-9a-f]{32}/g) ?? []);
 }
 
 /** Lets the proxy hold queries until `release` is called. `isHeld` resolves with that many. */
@@ -71,13 +73,9 @@ async function roundTrips(relay: ReverseProxy, series: SeriesInPage, sizes: numb
   return trips;
 }
 
-/** The folder with the programs of release 0.5, which only the soak builds. */
-const PROGRAMS_0_5 = process.env.PROGRAMS_0_5;
-const NEEDS_0_5 = { skip: !PROGRAMS_0_5 && "make soak PARTS=released-0.5" };
-
 /** A node or mirror with the programs in this folder. */
 function releasedServer(context: TestContext, programs: string | undefined): LocalNode {
-  assert.ok(programs, "the folder with the released programs is not set; use make test-browser");
+  assert.ok(programs, "the folder with the released programs is not set; use make ci-extras PARTS=browser");
   const server = new LocalNode(programs);
   context.after(() => server.stop());
   return server;
@@ -176,30 +174,46 @@ test("a mirror of the last release answers one query for all parts", async (cont
   await assertAllFound(series);
 });
 
-test("a mirror of 0.5 gets the same query once for each part", NEEDS_0_5, async (context) => {
-  const mirror = releasedServer(context, PROGRAMS_0_5);
-  await mirror.startMirror("*", node, "sites");
-  const { relay, series } = await openAt(context, mirror, testbed.publicKey);
-  assert.equal(await series.has("news.example"), false);
-  assert.deepEqual(askedParts("Query", relay).flat().sort(), [...parts, ...parts.slice(1)].sort());
-  const [first, ...others] = relay.bodies("Query");
-  for (const other of others) assert.ok(first?.includes(other.subarray(-1_000)), "a part got another query");
-  await assertAllFound(series);
-  assert.equal(relay.bodies("GetHint").length, parts.length);
+test("a server that sends only the first part's hint is to be updated", async () => {
+  proxy.handler = async ({ method }, forward) => {
+    const reply = await forward();
+    if (method !== "GetHint") return reply;
+    const body = reply.body.subarray(0, 5 + reply.body.readUint32BE(1));
+    return { ...reply, headers: { ...reply.headers, "grpc-status": 0 }, body };
+  };
+  const message = /it ends too early; update the server/;
+  await assert.rejects((await testbed.open("sites")).has("news.example"), { reason: "INCONSISTENT", message });
+  assert.equal(proxy.bodies("GetHint").length, 1);
 });
 
-test("the parts of a list of 0.5 get their own queries, all at once", NEEDS_0_5, async (context) => {
-  const released = releasedServer(context, PROGRAMS_0_5);
-  await released.start("*");
-  await released.control(["cluster", "limits", "max_bytes_per_round=65536"]);
-  const publicKey = await released.createKey("sites.key");
-  await released.publish("sites", NAMES, "--keys=domain", "--sign-with=sites.key");
-  const { relay, series } = await openAt(context, released, publicKey);
+/** A relay in front of the node, which renumbers the field `seed_of_uid`, so that each part gets a seed of its own. */
+async function relayWithoutSeeds(context: TestContext): Promise<string> {
+  const relay = createServer((publisher) => {
+    const upstream = connect(Number(node.clientAddress.split(":")[1]), "127.0.0.1");
+    for (const socket of [publisher, upstream]) socket.on("error", () => {});
+    upstream.pipe(publisher);
+    publisher.on("close", () => upstream.destroy());
+    publisher.on("data", (data) => {
+      const changed = data.toString("latin1").replaceAll("\x92\x01\x20", (tag, at, all) => {
+        return /^[0-9a-f]{32}/.test(all.slice(at + tag.length)) ? "\xfa\x07\x20" : tag;
+      });
+      upstream.write(changed, "latin1");
+    });
+  });
+  context.after(() => relay.close());
+  await once(relay.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${(relay.address() as AddressInfo).port}`;
+}
+
+test("the parts of a list that was stored with several seeds get their own queries, all at once", async (context) => {
+  const endpoint = `--endpoints=${await relayWithoutSeeds(context)}`;
+  await testbed.publish("seeds", NAMES.slice(0, 4_000), endpoint, "--no-discovery");
+  const series = await testbed.open("seeds");
   await assertAllFound(series);
-  const count = relay.bodies("GetHint").length;
-  assert.ok(count > 1 && count <= CONNECTIONS, `${count} parts`);
-  const together = ["GetShape", ...Array(count).fill("Query")].slice(0, CONNECTIONS);
-  assert.deepEqual((await roundTrips(relay, series, [together.length]))[0], together);
+  const count = askedParts("GetHint").flat().length;
+  assert.ok(count > 1 && count < CONNECTIONS, `${count} parts`);
+  const together = ["GetShape", ...Array(count).fill("Query")];
+  assert.deepEqual((await roundTrips(proxy, series, [together.length]))[0], together);
 });
 
 test("if the list is deleted between two requests with queries, all verdicts come from the next one", async () => {

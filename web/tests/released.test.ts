@@ -1,4 +1,4 @@
-/** The released packages against today's node, in Chromium. Never pack them again: pages in use have these bytes. */
+/** The released package against today's node, in Chromium. Never pack it again: pages in use have these bytes. */
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -10,17 +10,15 @@ import { Site } from "../demo/site.js";
 import type { Series, SeriesOptions } from "../src/index.js";
 import { startChromium, unpackRelease } from "./chromium.js";
 
-const RELEASES = ["0.4", "0.5", "0.6", "0.7"];
-
 const node = new LocalNode();
 let site: Site;
 let browser: Browser;
-/** The path of each release's package. */
-const paths = new Map<string, string>();
+/** The path of the released package. */
+let path: string;
 
 before(async () => {
   const folder = join(node.folder, "site");
-  for (const release of RELEASES) paths.set(release, unpackRelease(release, folder));
+  path = unpackRelease("0.9", folder);
   writeFileSync(join(folder, "index.html"), "<!doctype html>");
   site = await Site.start(0, [folder]);
   await node.start(site.origin);
@@ -34,17 +32,13 @@ after(async () => {
 });
 
 /** Opens a series in a new page. Returns a function that gives a key's value, or the reason of the error. */
-async function open(
-  release: string,
-  name: string,
-  options: SeriesOptions = {},
-): Promise<(key: string) => Promise<unknown>> {
+async function open(name: string, options: SeriesOptions = {}): Promise<(key: string) => Promise<unknown>> {
   const page = await browser.newPage();
   await page.goto(site.origin);
   const series = await page.evaluateHandle(
     async ({ path, url, name, options }): Promise<Series> =>
       (await (await import(path)).connect(url)).series(name, options),
-    { path: `${paths.get(release)}`, url: `http://${node.webAddress}`, name, options },
+    { path, url: `http://${node.webAddress}`, name, options },
   );
   const get = (series: Series, key: string): Promise<unknown> =>
     series.get(key).then(
@@ -54,86 +48,53 @@ async function open(
   return (key) => series.evaluate(get, key);
 }
 
-for (const release of RELEASES) {
-  test(`a page of ${release} reads values, bare keys and absent keys, with either hint`, async () => {
-    const name = `kinds-${release}`;
-    const get = await open(release, name);
-    for (const flags of [[], ["--full-hint"]]) {
-      await node.publish(name, ["listed\tmalware", "bare\t"], ...flags);
-      assert.deepEqual(await Promise.all(["listed", "bare", "absent"].map(get)), ["malware", "", null]);
-    }
-  });
-
-  test(`a page of ${release} follows replacements, a rollback and the deletion of its series`, async () => {
-    const name = `daily-${release}`;
-    const get = await open(release, name);
-    for (const day of ["1", "2", "3"]) {
-      await node.publish(name, [`day\t${day}`]);
-      assert.equal(await get("day"), day);
-    }
-    await node.control(["series", "rollback", name, "--yes"]);
-    assert.equal(await get("day"), "2");
-    await node.control(["series", "delete", name, "--yes"]);
-    assert.deepEqual(await get("day"), { reason: "ROUND_NOT_FOUND" });
-  });
-}
-
-test("a page of 0.4 refuses a hashed list, and gives no verdict", async () => {
-  await node.publish("hashed", ["listed.example"], "--keys=domain");
-  const get = await open("0.4", "hashed");
-  for (const key of ["listed.example", "absent.example"])
-    assert.deepEqual(await get(key), { reason: "CLIENT_TOO_OLD" });
-});
-
-test("a page of 0.5 refuses lists of URLs and of addresses, and gives no verdict", async () => {
-  const publicKey = await node.createKey("new.key");
-  for (const [kind, listed, absent] of [
-    ["url", "https://docs.shared.example/forms/prize", "https://docs.shared.example/"],
-    ["ip", "192.0.2.7", "198.51.100.7"],
-  ] as const) {
-    await node.publish(kind, [listed], `--keys=${kind}`, "--sign-with=new.key");
-    for (const options of [{ publicKey }, {}]) {
-      const get = await open("0.5", kind, options);
-      for (const key of [listed, absent]) assert.deepEqual(await get(key), { reason: "CLIENT_TOO_OLD" });
-    }
+test("a released page reads values, bare keys and absent keys, with either hint", async () => {
+  const name = "kinds";
+  const get = await open(name);
+  for (const flags of [[], ["--full-hint"]]) {
+    await node.publish(name, ["listed\tmalware", "bare\t"], ...flags);
+    assert.deepEqual(await Promise.all(["listed", "bare", "absent"].map(get)), ["malware", "", null]);
   }
 });
 
-test("a page of 0.5 overlooks an exception within a listed domain, and reads the rest of the list", async () => {
-  await node.publish("excepted", ["||ads.example^", "@@||cdn.ads.example^"], "--keys=domain");
-  const get = await open("0.5", "excepted");
-  assert.deepEqual(await Promise.all(["ads.example", "cdn.ads.example", "news.example"].map(get)), ["", "", null]);
+test("a released page follows replacements, a rollback and the deletion of its series", async () => {
+  const name = "daily";
+  const get = await open(name);
+  for (const day of ["1", "2", "3"]) {
+    await node.publish(name, [`day\t${day}`]);
+    assert.equal(await get("day"), day);
+  }
+  await node.control(["series", "rollback", name, "--yes"]);
+  assert.equal(await get("day"), "2");
+  await node.control(["series", "delete", name, "--yes"]);
+  assert.deepEqual(await get("day"), { reason: "ROUND_NOT_FOUND" });
 });
 
-for (const release of ["0.6", "0.7"]) {
-  test(`a page of ${release} honours an exception in a list of URLs whose fingerprints were raised`, async () => {
-    const name = `raised-${release}`;
-    await node.publish(name, ["||ads.example^", "@@||cdn.ads.example^"], "--keys=url", "--fingerprint-bytes=5");
-    const get = await open(release, name);
-    assert.deepEqual(await Promise.all(["https://ads.example/a", "https://cdn.ads.example/a"].map(get)), ["", null]);
-  });
-}
+test("a released page honours an exception in a list of URLs whose fingerprints were raised", async () => {
+  const name = "raised";
+  await node.publish(name, ["||ads.example^", "@@||cdn.ads.example^"], "--keys=url", "--fingerprint-bytes=5");
+  const get = await open(name);
+  assert.deepEqual(await Promise.all(["https://ads.example/a", "https://cdn.ads.example/a"].map(get)), ["", null]);
+});
 
-for (const release of ["0.5", "0.6", "0.7"]) {
-  test(`a page of ${release} verifies signed lists, whole and in parts, and follows a rollback`, async () => {
-    const [name, ownKey, otherKey] = [`signed-${release}`, `own-${release}.key`, `other-${release}.key`];
-    await node.control(["cluster", "limits", "max_bytes_per_round=1048576"]);
-    const get = await open(release, name, { publicKey: await node.createKey(ownKey) });
-    const verdicts = (): Promise<unknown[]> => Promise.all(["https://www.good-0.example/", "bad-0.example"].map(get));
-    const publish = (prefix: string, keyFile: string): Promise<void> => {
-      const sites = Array.from({ length: 3_500 }, (_, index) => `${prefix}-${index}.example`);
-      return node.publish(name, sites, "--keys=domain", `--sign-with=${keyFile}`);
-    };
-    await publish("good", ownKey);
-    assert.deepEqual(await verdicts(), ["", null]);
-    await node.control(["cluster", "limits", "max_bytes_per_round=32768"]);
-    await publish("bad", ownKey);
-    assert.deepEqual(await verdicts(), [null, ""]);
-    await node.control(["series", "rollback", name, "--yes"]);
-    assert.deepEqual(await verdicts(), ["", null]);
+test("a released page verifies signed lists, whole and in parts, and follows a rollback", async () => {
+  const [name, ownKey, otherKey] = ["signed", "own.key", "other.key"];
+  await node.control(["cluster", "limits", "max_bytes_per_round=1048576"]);
+  const get = await open(name, { publicKey: await node.createKey(ownKey) });
+  const verdicts = (): Promise<unknown[]> => Promise.all(["https://www.good-0.example/", "bad-0.example"].map(get));
+  const publish = (prefix: string, keyFile: string): Promise<void> => {
+    const sites = Array.from({ length: 3_500 }, (_, index) => `${prefix}-${index}.example`);
+    return node.publish(name, sites, "--keys=domain", `--sign-with=${keyFile}`);
+  };
+  await publish("good", ownKey);
+  assert.deepEqual(await verdicts(), ["", null]);
+  await node.control(["cluster", "limits", "max_bytes_per_round=32768"]);
+  await publish("bad", ownKey);
+  assert.deepEqual(await verdicts(), [null, ""]);
+  await node.control(["series", "rollback", name, "--yes"]);
+  assert.deepEqual(await verdicts(), ["", null]);
 
-    await node.createKey(otherKey);
-    await publish("bad", otherKey);
-    assert.deepEqual(await get("bad-0.example"), { reason: "LIST_NOT_SIGNED" });
-  });
-}
+  await node.createKey(otherKey);
+  await publish("bad", otherKey);
+  assert.deepEqual(await get("bad-0.example"), { reason: "LIST_NOT_SIGNED" });
+});

@@ -1,7 +1,7 @@
 /** A check needs no preflight, and a further one sends its query while it asks which list is current. */
 
 import assert from "node:assert/strict";
-import { beforeEach, type TestContext, test } from "node:test";
+import { beforeEach, test } from "node:test";
 import { LocalNode } from "../demo/local-node.js";
 import { connectIn, type SeriesInPage, seriesIn } from "./chromium.js";
 import { type Reply, ReverseProxy } from "./proxy.js";
@@ -113,9 +113,9 @@ for (const [how, refusal] of Object.entries(REFUSALS)) {
   });
 }
 
-/** Checks two keys at a node with the programs in this folder. Returns the methods that were called without a preflight. */
-async function simpleRequestsAt(t: TestContext, programs: string | undefined): Promise<string[]> {
-  assert.ok(programs, "the folder with the released programs is not set; use make test-browser");
+test("at a node of the last release, the page does not fall back", async (t) => {
+  const programs = process.env.RELEASED_PROGRAMS;
+  assert.ok(programs, "the folder with the released programs is not set; use make ci-extras PARTS=browser");
   const [released, front] = [new LocalNode(programs), new ReverseProxy()];
   t.after(() => Promise.all([front.stop(), released.stop()]));
   await released.start("*");
@@ -123,19 +123,7 @@ async function simpleRequestsAt(t: TestContext, programs: string | undefined): P
   await released.publish("list", ["listed.example", ...FILLER], "--keys=domain");
   const series = seriesIn(await connectIn(bed.page, front.url), "list");
   assert.deepEqual([await series.has("listed.example"), await series.has("other.example")], [true, false]);
-  return simpleRequests(front);
-}
-
-test("at a node of the last release, the page does not fall back", async (t) => {
-  assert.ok((await simpleRequestsAt(t, process.env.RELEASED_PROGRAMS)).includes("Query"));
-});
-
-/** The folder with the programs of release 0.6, which only the soak builds. */
-const PROGRAMS_0_6 = process.env.PROGRAMS_0_6;
-const NEEDS_0_6 = { skip: !PROGRAMS_0_6 && "make soak PARTS=released-0.6" };
-
-test("at a node of 0.6, the page falls back once", NEEDS_0_6, async (t) => {
-  assert.deepEqual(await simpleRequestsAt(t, PROGRAMS_0_6), ["GetShape"]);
+  assert.ok(simpleRequests(front).includes("Query"));
 });
 
 test("a request without a preflight is still refused if its origin is not allowed", async (t) => {

@@ -243,22 +243,16 @@ extern "C" fn begin_queries() -> isize {
     })
 }
 
-/// Returns the number of requests to send, as text. It is 0 if a request of this many bytes has room for more queries.
+/// Returns the request to send. It is empty if a request of this many bytes has room for more queries.
 #[unsafe(no_mangle)]
 extern "C" fn add_query(target: u64, most_bytes: u64) -> isize {
-    step(|state, _| Ok(state.target(target)?.add_query(most_bytes)?.to_string().into()))
+    step(|state, _| Ok(state.target(target)?.add_query(most_bytes)?.unwrap_or_default()))
 }
 
-/// Returns the next of those requests.
-#[unsafe(no_mangle)]
-extern "C" fn query_request(target: u64) -> isize {
-    step(|state, _| state.target(target)?.take_request())
-}
-
-/// Takes the responses in the order of their requests. Returns the number of requests to send now, as text.
+/// Takes the response to that request.
 #[unsafe(no_mangle)]
 extern "C" fn add_answers(target: u64) -> isize {
-    step(|state, response| Ok(state.target(target)?.add_answers(response)?.to_string().into()))
+    step(|state, response| state.target(target)?.add_answers(response).map(|()| Vec::new()))
 }
 
 /// Decrypts the answers to one query. All hints must have been checked.

@@ -6,7 +6,7 @@ use prost::{Message as _, bytes::Bytes};
 use silhouette_lists::{Question, Verdict};
 use silhouette_lookup::QueryTarget;
 use silhouette_pir::{Decryptor, Encryptor, QuerySecret};
-use silhouette_proto::v1::{QueryRequest, QueryResponse};
+use silhouette_proto::v1::QueryResponse;
 
 use crate::{
     error::LookupError,
@@ -51,10 +51,6 @@ pub(crate) struct Queries {
     unasked_keys: VecDeque<Vec<u8>>,
     /// The queries of the request that is being filled or answered.
     batch: Vec<Bytes>,
-    unsent: VecDeque<QueryRequest>,
-    /// The responses about that batch, and how many it takes. A server of 0.5 needs a request for each part.
-    responses: Vec<QueryResponse>,
-    needed_responses: usize,
     /// One for each query that has been made, until its answers are decrypted.
     secrets: VecDeque<QuerySecret>,
     /// For each query, the answer of each part.
@@ -70,9 +66,6 @@ impl Queries {
             encryptor,
             unasked_keys: keys.into(),
             batch: Vec::new(),
-            unsent: VecDeque::new(),
-            responses: Vec::new(),
-            needed_responses: 0,
             secrets: VecDeque::new(),
             answers: VecDeque::new(),
         }
@@ -83,39 +76,23 @@ impl Queries {
         self.unasked_keys.len()
     }
 
-    /// Makes the next query, and returns the number of requests to send: one if this query is the last, or if another would not
-    /// fit into a call or into `most_bytes`.
-    pub(crate) fn add_query(&mut self, most_bytes: u64) -> Result<usize, LookupError> {
+    /// Makes the next query, and returns the request to send if this query is the last, or if another would not fit into a call
+    /// or into `most_bytes`.
+    pub(crate) fn add_query(&mut self, most_bytes: u64) -> Result<Option<Vec<u8>>, LookupError> {
         let key = self.unasked_keys.pop_front().ok_or(LookupError::Order)?;
         let (query, secret) = self.encryptor.query(&key)?;
         let bytes_with_another = (self.batch.len() as u64 + 2) * query.len() as u64;
         self.batch.push(query.into());
         self.secrets.push_back(secret);
         let is_full = self.batch.len() == self.target.queries_per_call() || bytes_with_another > most_bytes;
-        if is_full || self.unasked_keys.is_empty() {
-            self.unsent.push_back(self.target.request(&self.batch));
-        }
-        Ok(self.unsent.len())
+        Ok((is_full || self.unasked_keys.is_empty()).then(|| self.target.request(&self.batch).encode_to_vec()))
     }
 
-    pub(crate) fn take_request(&mut self) -> Result<Vec<u8>, LookupError> {
-        Ok(self.unsent.pop_front().ok_or(LookupError::Order)?.encode_to_vec())
-    }
-
-    /// Takes the responses in the order of their requests. Returns the number of further requests that this batch needs.
-    pub(crate) fn add_answers(&mut self, response: &[u8]) -> Result<usize, LookupError> {
+    /// Takes the response to the last request.
+    pub(crate) fn add_answers(&mut self, response: &[u8]) -> Result<(), LookupError> {
         let response = QueryResponse::decode(response)?;
-        if self.responses.is_empty() {
-            self.unsent = self.target.remaining_requests(&self.batch, &response).into();
-            self.needed_responses = 1 + self.unsent.len();
-        }
-        self.responses.push(response);
-        if self.responses.len() == self.needed_responses {
-            let mut first = self.responses.remove(0);
-            QueryTarget::merge(&mut first, mem::take(&mut self.responses));
-            self.answers.extend(self.target.read_answers(first, mem::take(&mut self.batch).len())?);
-        }
-        Ok(self.unsent.len())
+        self.answers.extend(self.target.read_answers(response, mem::take(&mut self.batch).len())?);
+        Ok(())
     }
 
     fn is_answered(&self) -> bool {

@@ -53,7 +53,6 @@ CASES = {
     ),
     "a notice as an unhashed list": Case({"web": names("a", 200)}, {"web": "limit\n"}, "sent a notice", BOTH, {}),
     "a list that has halved": Case(LONG, {"long": names("a", 1_200)}, "cut off", BOTH),
-    # Python programs of 0.6 could publish this.
     "an empty downloaded allowlist": Case(LONG, {**LONG, "web-allow": ""}, "download may have failed", BOTH[:1]),
     "an empty allowlist of the owner": Case(LONG, {**LONG, "allow": ""}, ""),
     "an allowlist that has halved": Case(

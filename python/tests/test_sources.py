@@ -47,7 +47,7 @@ def test_a_source_that_fails_or_has_halved_is_named_and_replaces_nothing(client:
         series.publish_hashed([Source(names[:1_000]), second], keys="domain")
 
     publish(Source(names[1_000:], name="hourly"))
-    with pytest.raises(ListTooShortError, match=r"hourly has 99 entries, but had about 200.*min_keys=1099"):
+    with pytest.raises(ListTooShortError, match=r"hourly has 99 entries, but had about 200.*--min-keys 1099"):
         publish(Source(names[1_000:1_099], name="hourly"))
     with pytest.raises(InvalidArgumentError, match="hourly: this is an HTML page"):
         publish(Source(io.StringIO("<html><body>Down</body></html>"), name="hourly"))

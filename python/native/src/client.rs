@@ -8,7 +8,7 @@ use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, M
 
 use crate::{
     calls::{Progress, Started, log_warning, start},
-    errors::{list_flags_in_python, raise},
+    errors::raise,
     rounds::{DataClass, Name, Spec, Timeout, seconds},
     series::{Series, parse_public_key},
     values::{Values, encode_keys, encode_pairs, named_type},
@@ -105,8 +105,7 @@ impl Client {
     }
 
     fn take_warnings(&self) -> Vec<String> {
-        let warnings = self.connection().map(|client| client.take_warnings()).unwrap_or_default();
-        warnings.iter().map(|warning| list_flags_in_python(warning)).collect()
+        self.connection().map(|client| client.take_warnings()).unwrap_or_default()
     }
 
     fn series(

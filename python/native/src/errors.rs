@@ -4,8 +4,8 @@ use std::{fmt::Display, io};
 
 use pyo3::prelude::*;
 use silhouette_client::{
-    Error,
-    lists::{AddError, FileError, InvalidKey, KeyKind, SpillError},
+    Error, Reason,
+    lists::{AddError, FileError, InvalidKey, SpillError},
 };
 use silhouette_graph::{
     AlgorithmError, EpsilonError, ExchangeError, GroupsError, LedgerError, PartitionError, VertexListError,
@@ -21,6 +21,8 @@ pub(crate) enum Failure {
     Graph(&'static str, String),
     /// A key cannot be published in a hashed list, an `InvalidKeyError`.
     InvalidKey(InvalidKey),
+    /// The content of a list file is refused with this message, an `InvalidArgumentError`.
+    ListFile(String),
     /// A file cannot be used: an `OSError`, or the exception that Python raised while it read the file.
     File(io::Error),
 }
@@ -48,6 +50,9 @@ impl Failure {
             Self::InvalidKey(problem) => {
                 create(py, "silhouette_client.errors", "InvalidKeyError", &format!("a key is {problem}"), "INVALID_KEY")
             }
+            Self::ListFile(message) => {
+                client_exception(py, &Error::InvalidArgument(message.clone())).and_then(with_note_on_options)
+            }
             Self::File(error) => {
                 let raised = error.get_ref().and_then(|cause| cause.downcast_ref::<PyErr>());
                 return raised.map_or_else(
@@ -60,10 +65,10 @@ impl Failure {
     }
 }
 
-/// A message that names the arguments and functions of Python, and not those of Rust or the command line.
+/// A message about a graph that names the arguments and functions of Python, and not those of Rust or the command line.
 #[pyfunction]
 pub(crate) fn in_python(message: &str) -> String {
-    const NAMES: [(&str, &str); 10] = [
+    const NAMES: [(&str, &str); 9] = [
         ("--columns", "columns="),
         ("--replace", "replace=True"),
         ("--skip-undeclared", "skip_undeclared=True"),
@@ -71,7 +76,6 @@ pub(crate) fn in_python(message: &str) -> String {
         ("--releases ", "releases="),
         ("--by", "by="),
         ("--worker or --own", "worker= or own="),
-        ("; make one with `silhouettectl series keygen`", "; make one with SigningKey.generate()"),
         ("Partition::of_party", "Partition.create"),
         ("Partition::save", "Partition.create"),
     ];
@@ -85,34 +89,11 @@ pub(crate) fn in_python(message: &str) -> String {
     NAMES.iter().fold(message, |message, (name, in_python)| message.replace(name, in_python))
 }
 
-/// A message about a list that names the arguments of `publish_hashed`: `--keys host` becomes `keys="host"`.
-pub(crate) fn list_flags_in_python(message: &str) -> String {
-    let argument = |word: &str| {
-        let flags =
-            ["--keys", "--column", "--allow", "--min-keys", "--sign-with", "--valid-for", "--fingerprint-bytes"];
-        let flag = flags.into_iter().find(|flag| word.trim_end_matches([',', ';']) == *flag)?;
-        Some(format!("{}={}", flag[2..].replace('-', "_"), &word[flag.len()..]))
-    };
-    let message = message.replace("its own --from", "its own Source");
-    let (mut words, mut converted) = (message.split(' ').peekable(), Vec::new());
-    while let Some(word) = words.next() {
-        let Some(mut argument) = argument(word) else {
-            converted.push(word.to_owned());
-            continue;
-        };
-        let next = words.peek().copied().filter(|_| argument.ends_with('=')).unwrap_or_default();
-        let value = next.trim_end_matches([',', ';']);
-        // A column name is always the last word.
-        let is_text = value.parse::<KeyKind>().is_ok() || word == "--column" && words.clone().count() == 1;
-        if value.parse::<u64>().is_ok() {
-            argument.extend(words.next());
-        } else if is_text {
-            argument.extend(["\"", value, "\"", &next[value.len()..]]);
-            words.next();
-        }
-        converted.push(argument);
-    }
-    converted.join(" ")
+/// Adds a note for a message that names the command line's options for lists.
+fn with_note_on_options(exception: Bound<'_, PyAny>) -> PyResult<Bound<'_, PyAny>> {
+    let note = "In Python, options are keyword arguments: --min-keys 5 is min_keys=5, and each --from is a Source.";
+    exception.call_method1("add_note", (note,))?;
+    Ok(exception)
 }
 
 /// The exception for an error outside of a call.
@@ -139,17 +120,17 @@ fn client_exception<'py>(py: Python<'py>, error: &Error) -> PyResult<Bound<'py, 
             _ => "SilhouetteError",
         },
     };
-    let message = error.to_string();
-    let names_flags = matches!(error, Error::Precondition { .. }) || error.reason() == "MEMORY_BUDGET_EXCEEDED";
-    let message = if names_flags { list_flags_in_python(&message) } else { message };
-    let exception = create(py, "silhouette_client.errors", class, &message, error.reason())?;
+    let exception = create(py, "silhouette_client.errors", class, &error.to_string(), error.reason())?;
     exception.setattr("is_retryable", error.is_retryable())?;
     exception.setattr("request_id", error.request_id().map(|id| id.to_string()))?;
     if let Error::Refused(refusal) = error {
         exception.setattr("retry_after", refusal.retry_after().map(|after| after.as_secs_f64()))?;
         exception.setattr("key", refusal.key())?;
     }
-    Ok(exception)
+    match error.known_reason() {
+        Some(Reason::ListTooShort | Reason::ListNotSigned | Reason::SeriesMixed) => with_note_on_options(exception),
+        _ => Ok(exception),
+    }
 }
 
 fn create<'py>(py: Python<'py>, module: &str, class: &str, message: &str, reason: &str) -> PyResult<Bound<'py, PyAny>> {
@@ -178,7 +159,7 @@ impl From<FileError> for Failure {
         match error {
             FileError::Unreadable(error) => Self::File(error),
             FileError::Spill(error) => error.into(),
-            _ => Error::InvalidArgument(list_flags_in_python(&error.to_string())).into(),
+            _ => Self::ListFile(error.to_string()),
         }
     }
 }
@@ -206,9 +187,10 @@ impl From<ExchangeError> for Failure {
             ExchangeError::RunReused(_) => "RUN_REUSED",
             ExchangeError::Expired(_) => "RUN_EXPIRED",
             ExchangeError::JoinedDifferently(_) => "RELEASE_DIFFERS",
-            ExchangeError::Disagreement { .. } | ExchangeError::WorkerNameTaken(_) | ExchangeError::NotAgreed => {
-                "WORKERS_DISAGREE"
-            }
+            ExchangeError::Disagreement { .. }
+            | ExchangeError::WorkerNameTaken(_)
+            | ExchangeError::WorkerTooOld(_)
+            | ExchangeError::NotAgreed => "WORKERS_DISAGREE",
             ExchangeError::CannotPay(_) => "BUDGET_EXCEEDED",
             ExchangeError::NoOwner { .. } | ExchangeError::TwoOwners { .. } => "VERTEX_OWNERS",
             ExchangeError::Deadline { .. } => "DEADLINE_PASSED",

@@ -15,7 +15,7 @@ use silhouette_client::{
 
 use crate::{
     calls::{Progress, Started, start_blocking},
-    errors::{Failure, list_flags_in_python, raise},
+    errors::{Failure, raise},
     values::{encode_key, encode_value, named_type, parse_value, plain, with_note},
 };
 
@@ -28,7 +28,8 @@ pub(crate) struct SigningKey(pub(crate) lists::SigningKey);
 impl SigningKey {
     #[new]
     fn new(pem: &str) -> PyResult<Self> {
-        lists::SigningKey::from_pem(pem).map(Self).map_err(|error| raise(Failure::invalid(&error)))
+        let invalid = |error| Error::InvalidArgument(format!("{error}, or with SigningKey.generate()"));
+        lists::SigningKey::from_pem(pem).map(Self).map_err(|error| raise(invalid(error)))
     }
 
     #[staticmethod]
@@ -107,7 +108,7 @@ impl Draft {
             match compilation.read_file(reader, columns.as_ref(), parse, |_| Ok(())) {
                 Ok(compilation) => Ok(Self { compilation: Some(compilation), declared_type, value_type }),
                 Err(error @ (FileError::Unreadable(_) | FileError::Spill(_))) => Err(Failure::from(error)),
-                Err(error) => Err(Error::InvalidArgument(prefix + &list_flags_in_python(&error.to_string())).into()),
+                Err(error) => Err(Failure::ListFile(format!("{prefix}{error}"))),
             }
         })
     }
@@ -166,7 +167,7 @@ pub(crate) struct Entries(Option<(List, Report)>, pub(crate) ValueType);
 impl Entries {
     /// What may not be intended.
     fn warnings(&self) -> Vec<String> {
-        self.0.iter().flat_map(|(_, report)| &report.warnings).map(|warning| list_flags_in_python(warning)).collect()
+        self.0.iter().flat_map(|(_, report)| &report.warnings).cloned().collect()
     }
 }
 

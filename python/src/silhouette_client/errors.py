@@ -99,7 +99,10 @@ class ListTooShortError(SilhouetteError):
 
 
 class SilhouetteWarning(UserWarning):
-    """A call succeeded, but something about it needs attention. A client issues each warning once."""
+    """A call succeeded, but something about it needs attention. A client issues each warning once.
+
+    Where a message names an option of the command line, use the keyword argument: `--keys url` is `keys="url"`.
+    """
 
 
 class PossiblyOldWarning(SilhouetteWarning):

@@ -65,21 +65,21 @@ class RoundSpec:
     """
 
     value_type: type[Value] | TypeName | npt.DTypeLike | None = None
-    """The type of the values, such as `int`, so that lookups need not name it. It needs cluster version 4."""
+    """The type of the values, such as `int`, so that lookups need not name it."""
 
     max_key_bytes: int | None = None
-    """Maximum length of a key. With short keys, nodes reserve less memory. It needs cluster version 4."""
+    """Maximum length of a key. With short keys, nodes reserve less memory."""
 
     small_hint: bool = False
     """Whether to use a small hint, which suits clients that look up only a few keys.
 
-    In a million numbers, a client's first lookup then transfers a sixth as much data. This needs cluster version 5.
+    In a million numbers, a client's first lookup then transfers a sixth as much data.
     """
 
     plain: bool = False
     """Whether to make a plain round, which suits workers that download everything.
 
-    A plain round is much faster, but its readers see all keys. This needs cluster version 5.
+    A plain round is much faster, but its readers see all keys.
     """
 
     def __post_init__(self) -> None:
@@ -119,7 +119,7 @@ class HashedList:
     """When the signature expires. From then on, readers with a public key refuse the list."""
 
     changed_at: datetime | None = None
-    """When the entries of the series last changed, or `None` if the list was published by Silhouette 0.5."""
+    """When the entries of the series last changed, or `None` if the list does not record it."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -166,7 +166,7 @@ class Round:
     """Whether the round is a part of a large list, other than the last. Deleting it deletes the whole list."""
 
     reserved_bytes: int = field(default=0, repr=False)
-    """The memory that the round reserves on each node. It is 0 before cluster version 6."""
+    """The memory that the round reserves on each node."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

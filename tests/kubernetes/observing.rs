@@ -98,7 +98,7 @@ impl Fixture {
     }
 
     async fn execute(&self, action: &Action) -> Result<()> {
-        carry_out(&self.context, &self.resource, action).await.with_context(|| format!("{action:?}"))
+        Box::pin(carry_out(&self.context, &self.resource, action)).await.with_context(|| format!("{action:?}"))
     }
 
     async fn observe(&self, mode: ReadMode) -> Result<Observed> {

@@ -1,4 +1,4 @@
-//! A cluster of a release with TLS, and its folder of certificates, keep working while the nodes are updated.
+//! A released cluster with TLS, and its folder of certificates, keep working while the nodes are updated.
 
 use std::path::PathBuf;
 
@@ -10,18 +10,17 @@ use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     rounds::published_by,
-    waiting::eventually,
 };
 
 use super::mixed_versions::make_leader;
 
-/// Forms a cluster with the programs of a release, and issues a worker's token with them.
-async fn secured_by(version: Version) -> Result<(Cluster, Certificates, PathBuf)> {
+/// Forms a cluster with the released programs, and issues a worker's token with them.
+async fn secured_cluster() -> Result<(Cluster, Certificates, PathBuf)> {
     let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
-    (0..3).for_each(|index| cluster.node_mut(index).change_version(version));
-    let certificates = Certificates::create_with(version, &cluster).await?;
+    (0..3).for_each(|index| cluster.node_mut(index).change_version(Version::Released));
+    let certificates = Certificates::create_with(Version::Released, &cluster).await?;
     certificates.form(&mut cluster, &Configuration::short_times()).await?;
-    let released = cluster.control().of_version(version);
+    let released = cluster.control().of_version(Version::Released);
     let token = certificates.token(&released, "w0", &["--worker", "w0", "--rounds", "ours-*"]).await?;
     Ok((cluster, certificates, token))
 }
@@ -34,8 +33,9 @@ async fn has_its_rights(worker: &Client, round: &str) -> Result<()> {
     Ok(())
 }
 
-pub(crate) async fn rights_hold_between_nodes_of_both_versions(version: Version) -> Result<()> {
-    let (mut cluster, certificates, token) = secured_by(version).await?;
+#[tokio::test(flavor = "multi_thread")]
+async fn rights_hold_between_nodes_of_both_versions() -> Result<()> {
+    let (mut cluster, certificates, token) = secured_cluster().await?;
     for updated in 0..3 {
         cluster.node_mut(updated).stop().await?;
         cluster.node_mut(updated).change_version(Version::Current);
@@ -57,13 +57,12 @@ pub(crate) async fn rights_hold_between_nodes_of_both_versions(version: Version)
     Ok(())
 }
 
-pub(crate) async fn released_tokens_stay_valid_and_released_certificates_can_be_revoked(
-    version: Version,
-) -> Result<()> {
-    let (mut cluster, certificates, token) = secured_by(version).await?;
-    let (control, released) = (cluster.control(), cluster.control().of_version(version));
+#[tokio::test(flavor = "multi_thread")]
+async fn released_tokens_stay_valid_and_released_certificates_can_be_revoked() -> Result<()> {
+    let (mut cluster, certificates, token) = secured_cluster().await?;
+    let (control, released) = (cluster.control(), cluster.control().of_version(Version::Released));
 
-    // 0.2 renews a certificate without keeping a record of the one that its holder still has.
+    // The certificate is renewed, and its holder keeps a copy of the first.
     certificates.run(&released, &["create", "--client", "worker/gone", "--valid-for", "20m"]).await?.succeeded()?;
     let laptop = cluster.folder().join("laptop");
     std::fs::create_dir(&laptop)?;
@@ -77,13 +76,7 @@ pub(crate) async fn released_tokens_stay_valid_and_released_certificates_can_be_
     cluster.settled().await?;
     has_its_rights(&certificates.client(cluster.endpoints()).token_file(&token).build()?, "ours-1").await?;
 
-    let revoke = ["revoke", "worker-gone", "--yes"];
-    if version == Version::V0_2 {
-        let early = certificates.run(&control, &revoke).await?;
-        ensure!(early.code != 0 && early.stderr.contains("cluster upgrade"), "{early:?}");
-    }
-    eventually("the cluster is upgraded", async || Ok(cluster.client()?.cluster().upgrade().await?)).await?;
-    certificates.run(&control, &revoke).await?.succeeded()?;
+    certificates.run(&control, &["revoke", "worker-gone", "--yes"]).await?.succeeded()?;
     for endpoint in cluster.endpoints() {
         let client = Client::builder().endpoint(endpoint).discover_members(false);
         let error =

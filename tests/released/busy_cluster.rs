@@ -15,9 +15,10 @@ use super::mixed_versions::make_leader;
 /// Their records fill more than one part of a snapshot.
 const ENDED_ROUNDS: u64 = 2_500;
 
-pub(crate) async fn a_burst_of_released_clients_leaves_no_round_half_filled(released: Version) -> Result<()> {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_burst_of_released_clients_leaves_no_round_half_filled() -> Result<()> {
     let cluster = Cluster::of(3, Configuration::short_times().number("rounds.max_open_rounds", 2)).await?;
-    let control = cluster.control().of_version(released);
+    let control = cluster.control().of_version(Version::Released);
     let work = async |(round, worker): (u32, u32)| {
         let (id, name) = (format!("burst-{round}"), format!("w{worker}"));
         control.run(&["round", "start", &id, "--workers", "3", "--max-pairs", "3"]).await?.succeeded()?;
@@ -31,12 +32,14 @@ pub(crate) async fn a_burst_of_released_clients_leaves_no_round_half_filled(rele
 }
 
 /// Each node misses the end of a round while it changes its version, so it also gets a snapshot from the other version.
-pub(crate) async fn many_ended_rounds_survive_an_update_and_going_back(released: Version) -> Result<()> {
-    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
+#[tokio::test(flavor = "multi_thread")]
+async fn many_ended_rounds_survive_an_update_and_going_back() -> Result<()> {
+    let mut cluster = Cluster::running(Version::Released, 3, Configuration::short_times()).await?;
     let client = cluster.client()?;
     end_rounds(&client, 0..ENDED_ROUNDS).await?;
     let mut ended = ENDED_ROUNDS;
-    for (version, index) in [Version::Current, released].into_iter().flat_map(|to| [(to, 0), (to, 1), (to, 2)]) {
+    for (version, index) in [Version::Current, Version::Released].into_iter().flat_map(|to| [(to, 0), (to, 1), (to, 2)])
+    {
         // Nodes 0 and 1 get their snapshots from the version that they leave, and node 2 from its new one.
         let leader = (index + 1) % 3;
         eventually("the next node leads", async || make_leader(&cluster, leader).await).await?;

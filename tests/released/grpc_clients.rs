@@ -1,6 +1,6 @@
 //! People's own gRPC clients keep working. They set fewer fields than our programs, so those cannot stand in for them.
 //!
-//! The client here is grpcurl with the `.proto` files of a release, so it can neither send nor read a later field.
+//! The client here is grpcurl with the `.proto` files of the last release, so it can neither send nor read a later field.
 
 use std::{
     collections::BTreeSet,
@@ -21,28 +21,16 @@ use silhouette_proto::{FILE_DESCRIPTOR_SET, content_digest, pair_digest};
 use silhouette_tests::documentation::session::tools;
 use tempfile::TempDir;
 
-/// Oldest first. Only their `.proto` files are needed, so all of them are tested every time.
-const RELEASES: [Version; 8] = [
-    Version::V0_1,
-    Version::V0_2,
-    Version::V0_3,
-    Version::V0_4,
-    Version::V0_5,
-    Version::V0_6,
-    Version::V0_7,
-    Version::Released,
-];
-
-/// The interface of a release.
+/// The interface of the last release.
 struct Interface(TempDir);
 
 impl Interface {
-    async fn of(release: Version) -> Result<Self> {
+    async fn released() -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let script = r#"git archive "$1:proto" silhouette | tar -xf - -C "$2" && cd "$2" &&
             "$3" $(printf -- '-proto %s ' silhouette/v1/*.proto) -protoset-out descriptors describe"#;
         let mut command = Command::new("sh");
-        command.args(["-c", script, "sh", release.commit().context("it is not a release")?]);
+        command.args(["-c", script, "sh", Version::Released.commit().context("a release has a commit")?]);
         command.arg(folder.path()).arg(tools()?.join("grpcurl"));
         command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
         let compiled = output(command, "").await?;
@@ -87,11 +75,9 @@ fn declarations(descriptors: &[u8]) -> Result<BTreeSet<String>> {
 #[tokio::test]
 async fn every_released_method_and_field_keeps_its_name_number_and_type() -> Result<()> {
     let current = declarations(FILE_DESCRIPTOR_SET)?;
-    for release in RELEASES {
-        let released = declarations(&fs::read(Interface::of(release).await?.descriptors())?)?;
-        let lost: Vec<_> = released.difference(&current).collect();
-        ensure!(!released.is_empty() && lost.is_empty(), "{release:?} had {lost:#?}");
-    }
+    let released = declarations(&fs::read(Interface::released().await?.descriptors())?)?;
+    let lost: Vec<_> = released.difference(&current).collect();
+    ensure!(!released.is_empty() && lost.is_empty(), "the release had {lost:#?}");
     Ok(())
 }
 
@@ -164,7 +150,7 @@ impl OwnClient {
         self.call("Rounds/DeleteRound", json!({ "roundUid": uid })).await.map(drop)
     }
 
-    /// What every release can do. The id looks like that of a list, which meant nothing before 0.4.
+    /// An ordinary round may have an id that looks like that of a list.
     async fn uses_rounds(&self) -> Result<()> {
         for method in ["Cluster/GetIdentity", "Cluster/GetStatus", "Cluster/ListMembers"] {
             self.call(method, json!({})).await?;
@@ -176,7 +162,7 @@ impl OwnClient {
         self.delete(&uid).await
     }
 
-    /// What 0.4 added. Only a plain round needs `accepts_plain`.
+    /// Only a plain round needs `accepts_plain`.
     async fn uses_series_and_plain_rounds(&self) -> Result<()> {
         let first = self.publish("daily/1", Some("smallHint")).await?;
         let second = self.publish("daily/2", Some("smallHint")).await?;
@@ -185,7 +171,9 @@ impl OwnClient {
         }
         self.delete(&second).await?;
         self.reads(json!({ "series": "daily" }), &first).await?;
-        let catalogue = self.call("Mirroring/GetCatalogue", json!({ "rounds": ["daily/*"] })).await?;
+        let request =
+            json!({ "rounds": ["daily/*"], "acceptsHashed": true, "acceptsRefusals": true, "acceptsFounding": true });
+        let catalogue = self.call("Mirroring/GetCatalogue", request).await?;
         assert_eq!(catalogue["rounds"][0]["roundUid"], first);
         self.delete(&first).await?;
 
@@ -211,7 +199,7 @@ impl OwnClient {
         self.delete(&uids[2]).await
     }
 
-    /// What 0.5 added. Its publishers prune for themselves, so they may keep any number of lists.
+    /// A publisher that prunes for itself may keep any number of lists.
     async fn uses_hashed_lists(&self) -> Result<()> {
         let (ids, mut uids) = (["hashed/1", "hashed/2", "hashed/3", "hashed/4"], Vec::new());
         for id in ids {
@@ -236,34 +224,25 @@ impl OwnClient {
     }
 }
 
-/// Makes the calls of a release's clients at a node of this version.
-async fn is_answered(release: Version, node: Version) -> Result<()> {
+/// Makes the calls of the release's clients at a node of this version.
+async fn is_answered(node: Version) -> Result<()> {
     let cluster = Cluster::running(node, 1, Configuration::short_times()).await?;
-    let client = OwnClient { interface: Interface::of(release).await?, address: cluster.endpoints().remove(0) };
+    let client = OwnClient { interface: Interface::released().await?, address: cluster.endpoints().remove(0) };
     client.uses_rounds().await?;
-    match release {
-        Version::V0_1 | Version::V0_2 | Version::V0_3 => {}
-        Version::V0_4 => client.uses_series_and_plain_rounds().await?,
-        // Nodes of 0.6 take some deletions of ordinary rounds for rollbacks.
-        Version::V0_6 => client.uses_hashed_lists().await?,
-        Version::V0_5 | Version::V0_7 | Version::Released | Version::Current => {
-            client.deletes_ordinary_rounds_conditionally().await?;
-            client.uses_hashed_lists().await?;
-        }
-    }
+    client.uses_series_and_plain_rounds().await?;
+    client.deletes_ordinary_rounds_conditionally().await?;
+    client.uses_hashed_lists().await?;
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_current_node_answers_the_grpc_clients_of_every_release() -> Result<()> {
-    for release in RELEASES {
-        is_answered(release, Version::Current).await.with_context(|| format!("a client of {release:?}"))?;
-    }
-    Ok(())
+async fn a_current_node_answers_released_grpc_clients() -> Result<()> {
+    is_answered(Version::Current).await
 }
 
 /// Shows that the test above demands only what the release did.
-pub(crate) async fn a_released_node_answers_its_own_grpc_clients(released: Version) -> Result<()> {
-    is_answered(released, released).await
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_node_answers_its_own_grpc_clients() -> Result<()> {
+    is_answered(Version::Released).await
 }

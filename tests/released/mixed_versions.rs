@@ -1,4 +1,4 @@
-//! A released version and the current one each open what the other stored, and work side by side in one cluster.
+//! The last release and the current one each open what the other stored, and work side by side in one cluster.
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Agreement, Client, Mode, RoundSpec, RoundUid};
@@ -15,6 +15,8 @@ use silhouette_harness::{
     waiting::eventually,
 };
 use silhouette_tests::system::{load::Load, states::States};
+
+use super::command_load::CommandLoad;
 
 /// An open round, with the pairs that its workers are going to publish.
 struct OpenRound {
@@ -38,7 +40,7 @@ impl OpenRound {
 }
 
 /// Starts, publishes and reads a round with the command line.
-async fn run_round(control: &Control, id: &str) -> Result<()> {
+pub(crate) async fn run_round(control: &Control, id: &str) -> Result<()> {
     control.run(&["round", "start", id, "--workers", "1"]).await?.succeeded()?;
     let publish = ["round", "publish", id, "--worker", "w0", "--from", "-"];
     control.run_with_input(&publish, "vertex-1\t3\n").await?.succeeded()?;
@@ -46,8 +48,9 @@ async fn run_round(control: &Control, id: &str) -> Result<()> {
     control.run(&["round", "get", id, "vertex-1", "--expect", "3"]).await?.succeeded()
 }
 
-pub(crate) async fn what_released_nodes_stored_opens_whole(released: Version) -> Result<()> {
-    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
+#[tokio::test(flavor = "multi_thread")]
+async fn what_released_nodes_stored_opens_whole() -> Result<()> {
+    let mut cluster = Cluster::running(Version::Released, 3, Configuration::short_times()).await?;
     let client = cluster.client()?;
     let mut ready = vec![
         published(&cluster, "ready", &RoundSpec::for_workers(1), 1).await?,
@@ -87,58 +90,64 @@ pub(crate) async fn what_released_nodes_stored_opens_whole(released: Version) ->
     Ok(())
 }
 
-pub(crate) async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call(released: Version) -> Result<()> {
-    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
+/// Stops a node in good order, and starts it with the program of this version.
+pub(crate) async fn restart_as(cluster: &mut Cluster, index: usize, version: Version) -> Result<()> {
+    let node = cluster.node_mut(index);
+    let status = node.stop().await?;
+    ensure!(status.success(), "{} ended with {status}", node.name());
+    node.change_version(version);
+    node.start().await.with_context(|| format!("as {version:?}"))?;
+    cluster.settled().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_are_updated_one_by_one_and_back_without_a_failed_call_or_a_lost_write() -> Result<()> {
+    const STAGES: [Version; 3] = [Version::Current, Version::Released, Version::Current];
+    // The released command line deletes none of its rounds.
+    let configuration = Configuration::short_times().number("rounds.max_rounds", 10_000);
+    let mut cluster = Cluster::running(Version::Released, 3, configuration).await?;
     let client = cluster.client()?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 4).await?;
-    let open = OpenRound::start(&client, "open-throughout", 7).await?;
+    let open = OpenRound::start(&client, "open-throughout", 3 * STAGES.len()).await?;
     cluster.settled().await?;
     let mut states = States::new([2; 32]);
-    let load = Load::begin(&cluster, uid, &pairs)?;
-    let mut worker = 0;
-    for (from, to) in [(released, Version::Current), (Version::Current, released)] {
-        for index in 0..3 {
-            let status = cluster.node_mut(index).stop().await?;
-            ensure!(status.success(), "{} ended with {status}", cluster.node(index).name());
-            cluster.node_mut(index).change_version(to);
-            cluster.node_mut(index).start().await.with_context(|| format!("from {from:?} to {to:?}"))?;
-            cluster.settled().await?;
-            // The load rests until the next restart: states can be compared only at the same index, and under steady
-            // writes the test might never see one.
-            let _paused = load.pause().await;
-            states.are_equal(&cluster).await?;
-            open.publish(&client, worker).await?;
-            worker += 1;
-            for version in [from, to] {
-                let id = format!("by-command-{worker}-{version:?}").to_lowercase();
-                run_round(&cluster.control().of_version(version), &id).await?;
-            }
-        }
-    }
-    // Once more to the current version, and then to its formats, with the same load and a round that is half published.
-    for index in 0..3 {
-        cluster.node_mut(index).stop().await?;
-        cluster.node_mut(index).change_version(Version::Current);
-        cluster.node_mut(index).start().await?;
+    let mut load = Load::begin(&cluster, uid, &pairs)?;
+    let commands = CommandLoad::add_to(&mut load, &cluster).await?;
+    load.advances().await?;
+    let restarts = STAGES.into_iter().flat_map(|to| (0..3).map(move |index| (to, index)));
+    for (worker, (to, index)) in restarts.enumerate() {
+        restart_as(&mut cluster, index, to).await?;
+        load.advances().await.with_context(|| format!("node {index} has become {to:?}"))?;
+        open.publish(&client, worker).await?;
+        run_round(&cluster.control(), &format!("by-command-{worker}")).await?;
+        // States can be compared only at the same index, and under steady writes the test might never see one.
+        let _paused = load.pause().await;
         cluster.settled().await?;
+        states.are_equal(&cluster).await?;
+        commands
+            .has_lost_nothing(&cluster.client_of(index)?)
+            .await
+            .with_context(|| format!("node {index} as {to:?}"))?;
     }
-    eventually("the cluster is upgraded", async || Ok(client.cluster().upgrade().await?)).await?;
-    open.publish(&client, worker).await?;
-    let calls = load.end().await.context("a call failed during the update")?;
-    ensure!(calls > 0, "no call was made");
+    // The last step in the release's manual.
+    cluster.control().of_version(Version::Released).run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
+    load.end().await.context("a call failed during the update")?;
     client.wait(open.uid).await?;
     cluster.settled().await?;
     for index in 0..3 {
         let alone = cluster.client_of(index)?;
         check_answers(&alone, open.uid, &open.pairs, Mode::Download).await?;
         check_answers(&alone, uid, &pairs, Mode::Download).await?;
+        commands.has_lost_nothing(&alone).await?;
     }
+    drop(commands);
     cluster.passed();
     Ok(())
 }
 
-pub(crate) async fn the_command_line_of_each_version_works_with_a_node_of_the_other(released: Version) -> Result<()> {
-    for (of_node, of_command) in [(Version::Current, released), (released, Version::Current)] {
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_line_of_each_version_works_with_a_node_of_the_other() -> Result<()> {
+    for (of_node, of_command) in [(Version::Current, Version::Released), (Version::Released, Version::Current)] {
         let cluster = Cluster::running(of_node, 1, Configuration::short_times()).await?;
         run_round(&cluster.control().of_version(of_command), "levels").await?;
         cluster.passed();
@@ -147,10 +156,9 @@ pub(crate) async fn the_command_line_of_each_version_works_with_a_node_of_the_ot
 }
 
 /// Forms a cluster of two current nodes and a released one. Returns it with the index of the released node.
-pub(crate) async fn mixed_cluster(released: Version) -> Result<(Cluster, usize)> {
+pub(crate) async fn mixed_cluster() -> Result<(Cluster, usize)> {
     let mut cluster = Cluster::unformed(3, Configuration::short_times()).await?;
-    // The node with the lowest instance id founds the cluster. That should be a current one, which has to choose a
-    // cluster version that the released node knows.
+    // The node with the lowest instance id founds the cluster, and that should be a current one.
     let mut instances = Vec::new();
     for (index, node) in cluster.nodes().iter().enumerate() {
         instances.push((node.wire()?.identity().await?.instance_id, index));
@@ -158,7 +166,7 @@ pub(crate) async fn mixed_cluster(released: Version) -> Result<(Cluster, usize)>
     let (_, last) = instances.into_iter().max().context("there are three")?;
     let node = cluster.node_mut(last);
     node.stop().await?;
-    node.change_version(released);
+    node.change_version(Version::Released);
     node.start().await?;
     cluster.form().await?;
     Ok((cluster, last))
@@ -170,14 +178,15 @@ pub(crate) async fn make_leader(cluster: &Cluster, index: usize) -> Result<()> {
     Ok(())
 }
 
-pub(crate) async fn released_and_current_nodes_form_one_cluster(released: Version) -> Result<()> {
-    let (cluster, _) = mixed_cluster(released).await?;
+#[tokio::test(flavor = "multi_thread")]
+async fn released_and_current_nodes_form_one_cluster() -> Result<()> {
+    let (cluster, _) = mixed_cluster().await?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 1).await?;
     cluster.settled().await?;
     for index in 0..3 {
         check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await?;
     }
-    // A client that knows only one node finds out by a refusal whether it can combine calls.
+    // Nodes of both versions accept combined calls.
     for index in 0..3 {
         let (id, spec) = (format!("combined-{index}"), RoundSpec::for_workers(1));
         let uid = cluster.client_of(index)?.start_and_publish(id, &spec, "w0", pairs.clone()).await?.round;
@@ -198,9 +207,9 @@ pub(crate) async fn released_and_current_nodes_form_one_cluster(released: Versio
     Ok(())
 }
 
-/// Only current nodes leave published chunks out of a snapshot's digest, and only if both sides are current.
-pub(crate) async fn snapshots_pass_between_the_versions(released: Version) -> Result<()> {
-    let (mut cluster, old) = mixed_cluster(released).await?;
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshots_pass_between_the_versions() -> Result<()> {
+    let (mut cluster, old) = mixed_cluster().await?;
     let (client, new) = (cluster.client()?, (old + 1) % 3);
     let open = OpenRound::start(&client, "open", 4).await?;
     open.publish(&client, 0).await?;
@@ -236,13 +245,12 @@ pub(crate) async fn snapshots_pass_between_the_versions(released: Version) -> Re
     Ok(())
 }
 
-pub(crate) async fn one_restart_per_node_updates_it_and_turns_on_tls_without_a_failed_call(
-    released: Version,
-) -> Result<()> {
+#[tokio::test(flavor = "multi_thread")]
+async fn one_restart_per_node_updates_it_and_turns_on_tls_without_a_failed_call() -> Result<()> {
     const WORKERS: usize = 16;
-    let mut cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
+    let mut cluster = Cluster::running(Version::Released, 3, Configuration::short_times()).await?;
     let certificates = Certificates::create(&cluster).await?;
-    let (control, released_control) = (cluster.control(), cluster.control().of_version(released));
+    let (control, released_control) = (cluster.control(), cluster.control().of_version(Version::Released));
     certificates.change_access(&control, "plaintext: refused", "plaintext: accepted").await?;
     let traffic = Traffic::of_workers(WORKERS, cluster.client()?, cluster.client()?);
     for index in 0..3 {

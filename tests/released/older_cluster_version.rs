@@ -1,72 +1,94 @@
-//! A release that does not know the latest cluster version blocks the upgrade, and cannot return after it.
+//! A cluster that the last release runs at an old cluster version raises that version once a current node leads.
 
-use anyhow::{Result, ensure};
-use silhouette_client::{Mode, Reason, RoundSpec, ValueType};
-use silhouette_harness::{
-    binaries::Version,
-    cluster::Cluster,
-    configuration::Configuration,
-    rounds::{check_answers, published},
-    waiting::eventually,
-};
-use silhouette_proto::LATEST_VERSION;
+use anyhow::{Context as _, Result, ensure};
+use silhouette_harness::{binaries::Version, cluster::Cluster, configuration::Configuration, control::Control};
+use silhouette_proto::{MINIMUM_VERSION, v1};
+use silhouette_tests::system::states::States;
 
-use super::mixed_versions::mixed_cluster;
+use super::mixed_versions::{make_leader, restart_as, run_round};
 
-pub(crate) async fn an_old_node_blocks_the_upgrade_and_cannot_return_after_it(released: Version) -> Result<()> {
-    let (mut cluster, old) = mixed_cluster(released).await?;
-    let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
+/// Three released nodes at this cluster version, as if an earlier release had created their cluster.
+async fn released_cluster(version: u32) -> Result<Cluster> {
+    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
+    (0..3).for_each(|index| cluster.node_mut(index).change_version(Version::Released));
+    cluster.start_all().await?;
+    let request = v1::BootstrapRequest { cluster_id: "old".into(), initial_members: 3, version, ..Default::default() };
+    cluster.node(0).wire()?.cluster.bootstrap(request).await?;
+    let create = ["cluster", "create", "--cluster-id", "old"];
+    cluster.control().of_version(Version::Released).run(&create).await?.succeeded()?;
+    cluster.all_ready().await?;
+    Ok(cluster)
+}
+
+/// Checks that all members have this cluster version and the same state, and that each serves these rounds.
+async fn all_agree(cluster: &Cluster, version: u32, rounds: &[&str]) -> Result<()> {
+    cluster.reaches_version(version).await?;
     cluster.settled().await?;
-    let endpoint = cluster.endpoints().remove(old);
-    let upgrade = ["cluster", "upgrade", "--yes"];
-    let refused = cluster.control().run(&upgrade).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("VERSION_UNSUPPORTED"), "{refused:?}");
-    ensure!(refused.stderr.contains(&endpoint), "it names another member: {refused:?}");
+    States::new([9; 32]).are_equal(cluster).await?;
+    for endpoint in cluster.endpoints() {
+        let control = Control::new(vec![endpoint]).of_version(Version::Released);
+        for id in rounds {
+            let lookup = ["round", "get", id, "vertex-1", "--expect=3", "--mode=pir", "--no-discovery"];
+            control.run(&lookup).await?.succeeded().with_context(|| format!("round {id}"))?;
+        }
+    }
+    Ok(())
+}
 
-    let node = cluster.node_mut(old);
-    node.stop().await?;
-    node.change_version(Version::Current);
-    node.start().await?;
-    // The node registers its new version once it has heard from the leader.
-    eventually("the cluster is upgraded", async || cluster.control().run(&upgrade).await?.succeeded()).await?;
+async fn raises_itself_and_can_go_back(old_version: u32) -> Result<()> {
+    let mut cluster = released_cluster(old_version).await?;
+    let control = cluster.control().of_version(Version::Released);
+    let publish = async |worker: &str, pair: &str| {
+        control.run_with_input(&["round", "publish", "half", "--worker", worker, "--from=-"], pair).await?.succeeded()
+    };
+    run_round(&control, "before").await?;
+    control.run(&["round", "start", "half", "--workers=2"]).await?.succeeded()?;
+    publish("w0", "vertex-1\t3\n").await?;
 
-    let node = cluster.node_mut(old);
-    node.stop().await?;
-    node.change_version(released);
-    let (status, log) = node.run_until_exit().await?;
-    let reason = format!("belongs to a cluster of version {LATEST_VERSION}");
-    ensure!(!status.success() && log.contains(&reason), "{log}");
-    node.change_version(Version::Current);
-    node.start().await?;
-    cluster.settled().await?;
-    check_answers(&cluster.client_of(old)?, uid, &pairs, Mode::Pir).await?;
+    // Under a released leader the version stays, though a current follower converts its directory. It can still go back.
+    make_leader(&cluster, 1).await?;
+    restart_as(&mut cluster, 0, Version::Current).await?;
+    run_round(&control, "mixed").await?;
+    all_agree(&cluster, old_version, &["before", "mixed"]).await.context("with a current follower")?;
+    restart_as(&mut cluster, 0, Version::Released).await?;
+    all_agree(&cluster, old_version, &["before", "mixed"]).await.context("after going back at the old version")?;
 
-    // The old version cannot join with an empty disk either.
-    let member = cluster.node(old).wire()?.identity().await?.member_id.to_string();
-    cluster.node_mut(old).wipe()?;
-    cluster.node_mut(old).change_version(released);
-    cluster.node_mut(old).start().await?;
-    let add = ["cluster", "add", &endpoint, "--replaces", &member];
-    let refused = cluster.control().run(&add).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("VERSION_UNSUPPORTED"), "{refused:?}");
+    restart_as(&mut cluster, 0, Version::Current).await?;
+    make_leader(&cluster, 0).await?;
+    // The released command line retries until the version is raised.
+    publish("w1", "vertex-2\t4\n").await?;
+    control.run(&["round", "wait", "half"]).await?.succeeded()?;
+    run_round(&cluster.control(), "raised").await?;
+    all_agree(&cluster, MINIMUM_VERSION, &["before", "mixed", "half", "raised"]).await.context("after the raise")?;
+
+    restart_as(&mut cluster, 0, Version::Released).await?;
+    run_round(&control, "back").await?;
+    let rounds = ["before", "mixed", "half", "raised", "back"];
+    all_agree(&cluster, MINIMUM_VERSION, &rounds).await.context("after going back")?;
     cluster.passed();
     Ok(())
 }
 
-pub(crate) async fn a_cluster_of_old_nodes_keeps_its_version_and_cannot_drop_an_option_unnoticed(
-    released: Version,
-) -> Result<()> {
-    let cluster = Cluster::running(released, 1, Configuration::short_times()).await?;
-    let upgrade = cluster.control().run(&["cluster", "upgrade", "--yes"]).await?;
-    ensure!(upgrade.code == 1 && upgrade.stderr.contains("VERSION_UNSUPPORTED"), "{upgrade:?}");
-    ensure!(upgrade.stderr.contains(&cluster.endpoints()[0]), "it does not name the node: {upgrade:?}");
+/// Version 1 has encodings in plaintext, and a file for each key.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mixed_cluster_of_the_first_version_raises_itself_and_can_go_back() -> Result<()> {
+    raises_itself_and_can_go_back(1).await
+}
 
-    let typed = RoundSpec::for_workers(1).value_type(ValueType::I64);
-    let started = cluster.client()?.start_round("typed", &typed).await;
-    let is_noticed = started.as_ref().is_err_and(|error| {
-        error.known_reason() == Some(Reason::Unimplemented) && error.to_string().contains("without value_type")
-    });
-    ensure!(is_noticed, "{started:?}");
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mixed_cluster_just_below_the_minimum_version_raises_itself_and_can_go_back() -> Result<()> {
+    raises_itself_and_can_go_back(MINIMUM_VERSION - 1).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_current_client_refuses_new_rounds_at_released_nodes_until_their_cluster_is_upgraded() -> Result<()> {
+    let cluster = released_cluster(MINIMUM_VERSION - 1).await?;
+    let control = cluster.control();
+    let refused = control.run(&["round", "start", "early", "--workers=1"]).await?;
+    ensure!(refused.code == 1 && refused.stderr.contains("update all nodes"), "{refused:?}");
+    control.run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
+    cluster.reaches_version(MINIMUM_VERSION).await?;
+    run_round(&control, "late").await?;
     cluster.passed();
     Ok(())
 }

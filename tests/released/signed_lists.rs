@@ -22,7 +22,6 @@ const ENTRIES: usize = 3_500;
 struct Deployment {
     mirrors: Vec<Node>,
     cluster: Cluster,
-    versions: [Version; 2],
     key_file: String,
     public_key: String,
 }
@@ -32,18 +31,13 @@ fn site(day: &str, number: usize) -> String {
     format!("{day}-{number}.example")
 }
 
-/// How many queries the programs of this version need for one key of a list in parts.
-fn queries_for(parts: u64, version: Version) -> u64 {
-    if version == Version::V0_5 { parts } else { 1 }
-}
-
 impl Deployment {
-    async fn new(cluster: Cluster, released: Version, sources: [usize; 2]) -> Result<Self> {
+    async fn new(cluster: Cluster, sources: [usize; 2]) -> Result<Self> {
         let key_file = cluster.folder().join("signing.key").display().to_string();
-        let created = cluster.control().of_version(released).run(&["series", "keygen", &key_file]).await?;
+        let created = cluster.control().of_version(Version::Released).run(&["series", "keygen", &key_file]).await?;
         ensure!(created.code == 0, "{created:?}");
-        let (mirrors, public_key) = (start_mirrors(&cluster, released, sources).await?, created.stdout.trim().into());
-        Ok(Self { mirrors, cluster, versions: [released, Version::Current], key_file, public_key })
+        let (mirrors, public_key) = (start_mirrors(&cluster, sources).await?, created.stdout.trim().into());
+        Ok(Self { mirrors, cluster, key_file, public_key })
     }
 
     async fn publish(&self, version: Version, days: &[&str]) -> Result<()> {
@@ -75,7 +69,7 @@ impl Deployment {
     async fn serves(&self, server: &Node, day: &str) -> Result<()> {
         let url = format!("https://www.{}/login", site(day, 0));
         let lookup = ["series", "get", SERIES, &url, "unlisted.example", "--mode=pir", "--no-discovery"];
-        for version in self.versions {
+        for version in [Version::Released, Version::Current] {
             let control = Control::new(vec![server.addresses().client.to_string()]).of_version(version);
             let found = control.json(&[&lookup[..], &["--public-key", &self.public_key]].concat()).await?;
             let verdicts = json!([found[0]["matched"], found[1]["matched"], found[1]["verified"]]);
@@ -92,10 +86,10 @@ impl Deployment {
         Ok(series.get_many(["unlisted.example"]).mode(Mode::Pir).await?.answers.traffic())
     }
 
-    /// Checks that the list has several parts, which share a query unless 0.5 has given each a seed of its own.
-    async fn takes_the_queries_of(&self, version: Version) -> Result<()> {
-        let (traffic, parts) = (self.traffic(self.cluster.node(0)).await?, self.parts().await? as u64);
-        ensure!(parts > 1 && traffic.queries == queries_for(parts, version), "{parts} parts: {traffic:?}");
+    /// Checks that the list has several parts, which share a query.
+    async fn takes_one_query(&self) -> Result<()> {
+        let (traffic, parts) = (self.traffic(self.cluster.node(0)).await?, self.parts().await?);
+        ensure!(parts > 1 && traffic.queries == 1, "{parts} parts: {traffic:?}");
         Ok(())
     }
 
@@ -113,7 +107,7 @@ impl Deployment {
 
     /// Lets each command line prune and roll back what the other one has published.
     async fn take_turns(&self) -> Result<()> {
-        let [old, new] = self.versions;
+        let [old, new] = [Version::Released, Version::Current];
         self.publish(old, &["monday", "tuesday"]).await?;
         self.roll_back(new, "monday").await?;
         // The current publisher keeps the last list with other entries, whatever the version of the nodes.
@@ -135,12 +129,11 @@ impl Deployment {
     }
 }
 
-pub(crate) async fn signed_lists_are_published_and_rolled_back_under_a_leader_of_each_version(
-    released: Version,
-) -> Result<()> {
-    let (cluster, old) = mixed_cluster(released).await?;
+#[tokio::test(flavor = "multi_thread")]
+async fn signed_lists_are_published_and_rolled_back_under_a_leader_of_each_version() -> Result<()> {
+    let (cluster, old) = mixed_cluster().await?;
     let new = (old + 1) % 3;
-    let deployment = Deployment::new(cluster, released, [new, old]).await?;
+    let deployment = Deployment::new(cluster, [new, old]).await?;
     for leader in [old, new] {
         make_leader(&deployment.cluster, leader).await?;
         deployment.take_turns().await.with_context(|| format!("the leader is current: {}", leader == new))?;
@@ -149,23 +142,24 @@ pub(crate) async fn signed_lists_are_published_and_rolled_back_under_a_leader_of
     Ok(())
 }
 
-pub(crate) async fn a_signed_list_in_parts_survives_an_update_and_going_back(released: Version) -> Result<()> {
-    let cluster = Cluster::running(released, 3, Configuration::short_times()).await?;
+#[tokio::test(flavor = "multi_thread")]
+async fn a_signed_list_in_parts_survives_an_update_and_going_back() -> Result<()> {
+    let cluster = Cluster::running(Version::Released, 3, Configuration::short_times()).await?;
     cluster.control().run(&["cluster", "limits", SMALL_ROUNDS]).await?.succeeded()?;
-    let mut deployment = Deployment::new(cluster, released, [0, 1]).await?;
-    deployment.publish(released, &["first"]).await?;
-    deployment.takes_the_queries_of(released).await?;
+    let mut deployment = Deployment::new(cluster, [0, 1]).await?;
+    deployment.publish(Version::Released, &["first"]).await?;
+    deployment.takes_one_query().await?;
 
     deployment.restart_as(Version::Current).await?;
     deployment.publish(Version::Current, &["updated", "mistake"]).await?;
     deployment.roll_back(Version::Current, "updated").await?;
     deployment.publish(Version::Current, &["mistake"]).await?;
-    deployment.takes_the_queries_of(released).await?;
+    deployment.takes_one_query().await?;
 
-    deployment.restart_as(released).await?;
+    deployment.restart_as(Version::Released).await?;
     deployment.all_serve("mistake").await.context("after going back")?;
-    deployment.roll_back(released, "updated").await?;
-    deployment.publish(released, &["back"]).await?;
+    deployment.roll_back(Version::Released, "updated").await?;
+    deployment.publish(Version::Released, &["back"]).await?;
 
     deployment.restart_as(Version::Current).await?;
     deployment.roll_back(Version::Current, "updated").await?;
@@ -174,20 +168,20 @@ pub(crate) async fn a_signed_list_in_parts_survives_an_update_and_going_back(rel
     Ok(())
 }
 
-pub(crate) async fn old_readers_and_mirrors_use_a_list_whose_parts_share_queries(released: Version) -> Result<()> {
+#[tokio::test(flavor = "multi_thread")]
+async fn released_readers_and_mirrors_use_a_list_whose_parts_share_queries() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     cluster.control().run(&["cluster", "limits", SMALL_ROUNDS]).await?.succeeded()?;
-    let deployment = Deployment::new(cluster, released, [0, 0]).await?;
+    let deployment = Deployment::new(cluster, [0, 0]).await?;
     deployment.publish(Version::Current, &["shared"]).await?;
-    let (parts, at_node) = (deployment.parts().await? as u64, deployment.traffic(deployment.cluster.node(0)).await?);
-    ensure!(parts > 1 && at_node.queries == 1, "{parts} parts: {at_node:?}");
-    // A mirror of 0.5 needs the same query again for each further part.
-    for (mirror, copies) in deployment.mirrors.iter().zip([queries_for(parts, released), 1]) {
+    deployment.takes_one_query().await?;
+    let at_node = deployment.traffic(deployment.cluster.node(0)).await?;
+    for mirror in &deployment.mirrors {
         let traffic = deployment.traffic(mirror).await?;
-        ensure!((traffic.queries, traffic.bytes_sent) == (1, copies * at_node.bytes_sent), "{traffic:?}");
+        ensure!((traffic.queries, traffic.bytes_sent) == (1, at_node.bytes_sent), "{traffic:?}");
     }
-    deployment.publish(released, &["separate"]).await?;
-    deployment.takes_the_queries_of(released).await?;
+    deployment.publish(Version::Released, &["released"]).await?;
+    deployment.takes_one_query().await?;
     deployment.passed();
     Ok(())
 }

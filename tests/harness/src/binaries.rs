@@ -1,18 +1,11 @@
-//! Finds the programs under test: those of this checkout, and those of released versions.
+//! Finds the programs under test: those of this checkout, and those of the last release.
 
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-/// The commits of the released versions. tests/tests.mk reads these lines.
-const RELEASED: &str = "5f3fdd8e";
-const V0_7: &str = "d94da2fa";
-const V0_6: &str = "3aa3037d";
-const V0_5: &str = "d82d2b70";
-const V0_4: &str = "c71060cc";
-const V0_3: &str = "783c33ba";
-const V0_2: &str = "44871a4";
-const V0_1: &str = "cd1cf39";
+/// The commit of the last release. tests/tests.mk reads this line.
+const RELEASED: &str = "8f41818d";
 
 /// The variable that names another folder than `~/.cache/silhouette/released`.
 const RELEASED_FOLDER: &str = "SILHOUETTE_RELEASED";
@@ -25,44 +18,19 @@ const BINARIES_FOLDER: &str = "SILHOUETTE_BINARIES";
 pub enum Version {
     /// This checkout.
     Current,
-    /// The latest release, 0.8.
+    /// The last release, 0.9.
     Released,
-    /// Release 0.7, which knows cluster versions up to 7.
-    V0_7,
-    /// Release 0.6, which knows cluster versions up to 7.
-    V0_6,
-    /// Release 0.5, which knows cluster versions up to 6.
-    V0_5,
-    /// Release 0.4, which knows cluster versions up to 5.
-    V0_4,
-    /// Release 0.3, which knows cluster versions up to 4.
-    V0_3,
-    /// Release 0.2, which knows cluster versions up to 3.
-    V0_2,
-    /// The first release. It has no TLS, and knows only cluster version 1.
-    V0_1,
 }
 
 impl Version {
     /// The path of a program of this version, such as `silhouette-server`.
     pub fn program(self, name: &str) -> Result<PathBuf> {
-        let make_target = if self == Self::Released { "released-programs" } else { "older-programs" };
-        self.commit().map_or_else(|| binary(name), |commit| released(commit, name, make_target))
+        self.commit().map_or_else(|| binary(name), |commit| released(commit, name))
     }
 
     /// The commit of a release.
     pub fn commit(self) -> Option<&'static str> {
-        match self {
-            Self::Current => None,
-            Self::Released => Some(RELEASED),
-            Self::V0_7 => Some(V0_7),
-            Self::V0_6 => Some(V0_6),
-            Self::V0_5 => Some(V0_5),
-            Self::V0_4 => Some(V0_4),
-            Self::V0_3 => Some(V0_3),
-            Self::V0_2 => Some(V0_2),
-            Self::V0_1 => Some(V0_1),
-        }
+        (self == Self::Released).then_some(RELEASED)
     }
 }
 
@@ -81,12 +49,12 @@ pub fn binary(name: &str) -> Result<PathBuf> {
     Ok(path)
 }
 
-fn released(commit: &str, name: &str, make_target: &str) -> Result<PathBuf> {
+fn released(commit: &str, name: &str) -> Result<PathBuf> {
     let folder = match std::env::var_os(RELEASED_FOLDER) {
         Some(folder) => PathBuf::from(folder),
         None => PathBuf::from(std::env::var_os("HOME").context("HOME is not set")?).join(".cache/silhouette/released"),
     };
     let path = folder.join(commit).join(name);
-    ensure!(path.is_file(), "{} is missing; run `make {make_target}` first", path.display());
+    ensure!(path.is_file(), "{} is missing; run `make released-programs` first", path.display());
     Ok(path)
 }

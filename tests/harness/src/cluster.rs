@@ -79,10 +79,10 @@ impl Cluster {
         cluster.run(version).await
     }
 
-    /// The same with [syncs](Self::syncs) that can hang, too.
-    pub async fn with_links_and_syncs(version: Version, size: usize, configuration: Configuration) -> Result<Self> {
+    /// Current nodes with such links, and with [syncs](Self::syncs) that can hang.
+    pub async fn with_links_and_syncs(size: usize, configuration: Configuration) -> Result<Self> {
         let syncs = HangingSyncs::new()?;
-        let mut cluster = Self::with_links(version, size, syncs.attach(configuration)).await?;
+        let mut cluster = Self::with_links(Version::Current, size, syncs.attach(configuration)).await?;
         cluster.syncs = Some(syncs);
         Ok(cluster)
     }
@@ -92,13 +92,6 @@ impl Cluster {
         self.start_all().await?;
         self.form().await?;
         Ok(self)
-    }
-
-    /// A ready cluster of this many current nodes, at an earlier cluster version.
-    pub async fn of_version(version: u32, size: usize, configuration: Configuration) -> Result<Self> {
-        let cluster = Self::unformed(size, configuration).await?;
-        cluster.form_at(version).await?;
-        Ok(cluster)
     }
 
     /// Nodes that run and belong to no cluster yet.
@@ -199,15 +192,6 @@ impl Cluster {
         self.all_ready().await
     }
 
-    /// Like [`Cluster::form`], at this cluster version.
-    pub async fn form_at(&self, version: u32) -> Result<()> {
-        let (cluster_id, initial_members) = ("earlier".to_owned(), u32::try_from(self.nodes.len())?);
-        let request = v1::BootstrapRequest { cluster_id, initial_members, version, ..v1::BootstrapRequest::default() };
-        self.node(0).wire()?.cluster.bootstrap(request).await?;
-        self.control().run(&["cluster", "create", "--cluster-id", "earlier"]).await?.succeeded()?;
-        self.all_ready().await
-    }
-
     /// Waits until every running node is ready.
     pub async fn all_ready(&self) -> Result<()> {
         for node in self.nodes.iter().filter(|node| node.is_up()) {
@@ -232,6 +216,19 @@ impl Cluster {
                 let files = std::fs::read_dir(node.data().join("encodings"))?.flatten();
                 let stored = files.filter(|file| file.path().extension().is_none()).count();
                 ensure!(stored >= expected, "it has stored {stored} of {expected} files");
+                Ok(())
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until every running node has applied this cluster version.
+    pub async fn reaches_version(&self, version: u32) -> Result<()> {
+        for node in self.nodes.iter().filter(|node| node.is_up()) {
+            eventually(&format!("{} has cluster version {version}", node.name()), async || {
+                let applied = node.wire()?.configuration().await?.version;
+                ensure!(applied == version, "it has version {applied}");
                 Ok(())
             })
             .await?;
@@ -390,7 +387,8 @@ impl Cluster {
         self.folder = None;
     }
 
-    fn kill_all(&mut self) {
+    /// Kills all nodes that run.
+    pub fn kill_all(&mut self) {
         for node in &mut self.nodes {
             if node.is_up() {
                 let _ = node.kill();

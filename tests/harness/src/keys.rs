@@ -1,11 +1,11 @@
-//! Reads the keys of rounds from a data directory, in both of the formats that docs/internals/architecture.md describes.
+//! Reads the keys of rounds from a data directory, including those that old data has in a file each.
 
 use std::{collections::BTreeMap, fmt::Display, fs, io, os::unix::fs::FileExt as _, path::Path};
 
 use anyhow::{Context as _, Result};
 use silhouette_client::RoundUid;
 
-/// The file with the keys of cluster version 5, within the data directory.
+/// The file with all keys, within the data directory.
 pub const SLOTS: &str = "keys/slots";
 const BLOCK_BYTES: usize = 4_096;
 

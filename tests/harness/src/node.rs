@@ -8,6 +8,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, anyhow, ensure};
+use silhouette_proto::v1::CheckReason;
 use silhouette_tls::ClientFiles;
 
 use super::{
@@ -329,6 +330,18 @@ impl Node {
             Ok(())
         })
         .await
+    }
+
+    /// Whether its status has a check that fails for this reason.
+    pub async fn fails_check(&self, reason: CheckReason) -> Result<bool> {
+        Ok(self.wire()?.status().await?.checks.iter().any(|check| !check.ok && check.reason() == reason))
+    }
+
+    /// Waits until a check fails for this reason, and its readiness probe with it.
+    pub async fn unready_for(&self, reason: CheckReason) -> Result<()> {
+        let fails = async || self.fails_check(reason).await?.then_some(()).context("no check does");
+        eventually(&format!("a check of {} fails with {reason:?}", self.name), fails).await?;
+        self.unready().await
     }
 
     /// A gauge or counter without labels, from its metrics.

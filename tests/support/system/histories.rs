@@ -15,7 +15,7 @@ mod progress;
 use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
-pub use calls::Request;
+use calls::Request;
 use clients::Clients;
 pub use episodes::Episode;
 use model::Operation;
@@ -26,18 +26,11 @@ use silhouette_harness::cluster::Cluster;
 pub struct Event {
     round: usize,
     node: usize,
-    pub request: Request,
+    request: Request,
     /// Both count from the start of the schedule.
     begun: Duration,
     ended: Duration,
     operation: Operation,
-}
-
-impl Event {
-    /// Whether the call has changed the round, or may have.
-    pub fn is_change(&self) -> bool {
-        matches!(self.operation, Operation::Answered(_, model::Answer::Done) | Operation::Lost(_))
-    }
 }
 
 /// The calls of one schedule.
@@ -51,7 +44,7 @@ impl History {
     /// Fails if one has no effect, or if the cluster makes no progress afterwards.
     pub async fn record(cluster: &mut Cluster, episodes: &[Episode], seed: u64) -> Result<Self> {
         let mut random = fastrand::Rng::with_seed(seed);
-        let mut clients = Clients::begin(cluster, random.fork()).await?;
+        let mut clients = Clients::begin(cluster, random.fork())?;
         for episode in episodes {
             episode.run(cluster, &clients, &mut random).await.with_context(|| format!("in the episode {episode:?}"))?;
         }
@@ -77,5 +70,50 @@ impl History {
             writeln!(text, "{begun:8.4} s to {ended:8.4} s  node{node}  {request:?}: {operation:?}").ok();
         }
         Some(text)
+    }
+}
+
+/// Wrong answers that real nodes once gave, after a leader was replaced without noticing it.
+#[cfg(test)]
+mod tests {
+    use silhouette_client::Reason;
+
+    use super::{
+        model::{Answer, Change, Spec, View},
+        *,
+    };
+
+    const REPLACED_LEADER: usize = 0;
+    const SUCCESSOR: usize = 1;
+
+    /// The successor acknowledges the start of a round after 100 ms. The replaced leader is asked about it at `begun_ms`.
+    fn violation(begun_ms: u64, request: Request, answer: Operation) -> Option<String> {
+        let event = |node, begun_ms, request, operation| {
+            let (begun, ended) = (Duration::from_millis(begun_ms), Duration::from_millis(begun_ms + 100));
+            Event { round: 7, node, request, begun, ended, operation }
+        };
+        let start = Operation::Answered(Change::Start(Spec::default()), Answer::Done);
+        let events =
+            vec![event(SUCCESSOR, 0, Request::Start, start), event(REPLACED_LEADER, begun_ms, request, answer)];
+        History { events }.violation()
+    }
+
+    fn is_wrong_only_after_the_start(request: Request, answer: Operation) {
+        let found = violation(101, request, answer).expect("the answer is wrong");
+        assert!(found.contains("round 7") && found.contains(&format!("node1  {request:?}")), "{found}");
+        assert_eq!(violation(99, request, answer), None);
+    }
+
+    #[test]
+    fn a_replaced_leader_that_refuses_writes_from_its_outdated_state_is_found() {
+        let publish = Change::Publish { worker: 0, value: 1 };
+        for (request, change) in [(Request::PublishBatch, publish), (Request::Delete, Change::Delete)] {
+            is_wrong_only_after_the_start(request, Operation::Answered(change, Answer::Refused(Reason::RoundNotFound)));
+        }
+    }
+
+    #[test]
+    fn a_read_that_is_stale_after_a_late_confirmation_is_found() {
+        is_wrong_only_after_the_start(Request::Get, Operation::Saw(View::NotFound));
     }
 }

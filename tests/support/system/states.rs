@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail, ensure};
 use futures::future::try_join_all;
 use silhouette_harness::{cluster::Cluster, waiting::eventually};
-use silhouette_proto::AHEAD_OF_LEADER;
+
+/// What a member logs when it stops because it is ahead of its leader. Unlike its status, the log outlasts a wiped disk.
+pub const AHEAD_IN_LOG: &str = "is ahead of its leader";
 
 /// Samples of the members' state digests, by log index.
 #[derive(Debug)]
@@ -50,7 +52,7 @@ impl States {
     /// may cause that.
     pub async fn are_equal(&mut self, cluster: &Cluster) -> Result<()> {
         for node in cluster.nodes() {
-            ensure!(!node.log()?.contains(AHEAD_OF_LEADER), "{} has stopped without cause", node.name());
+            ensure!(!node.log()?.contains(AHEAD_IN_LOG), "{} has stopped without cause", node.name());
         }
         self.seen.clear();
         let difference = eventually("all nodes are seen at one index", async || {

@@ -22,7 +22,7 @@ pub(super) const WORKERS: [&str; 2] = ["ann", "bob"];
 
 /// A kind of call about a round.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Request {
+pub(super) enum Request {
     Start,
     /// The first call of a step: an encoded batch that starts its round, unless that exists.
     StartAndPublish,
@@ -39,10 +39,6 @@ pub enum Request {
 }
 
 impl Request {
-    pub fn is_read(self) -> bool {
-        matches!(self, Self::Get | Self::List | Self::Watch | Self::Lookup | Self::WaitAndDownload)
-    }
-
     pub(super) fn needs_uid(self) -> bool {
         !matches!(self, Self::Start | Self::StartAndPublish | Self::Get | Self::List | Self::Lookup)
     }

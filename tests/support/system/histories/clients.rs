@@ -8,7 +8,6 @@ use std::{
 use anyhow::{Result, ensure};
 use parking_lot::Mutex;
 use silhouette_harness::{cluster::Cluster, waiting::eventually, wire::Wire};
-use silhouette_proto::Feature;
 use tokio::{task::JoinSet, time::sleep};
 
 use super::{
@@ -47,8 +46,6 @@ pub(super) struct Clients {
 
 struct Shared {
     nodes: Vec<(String, Wire)>,
-    /// Whether the cluster has plain rounds and the step in two calls, which came together in 0.4.
-    has_steps: bool,
     begun: Instant,
     random: Mutex<fastrand::Rng>,
     /// The uid of each round, once an answer has shown it.
@@ -58,11 +55,10 @@ struct Shared {
 }
 
 impl Clients {
-    pub(super) async fn begin(cluster: &Cluster, random: fastrand::Rng) -> Result<Self> {
+    pub(super) fn begin(cluster: &Cluster, random: fastrand::Rng) -> Result<Self> {
         let node = |index| Ok((cluster.endpoints().remove(index), cluster.node(index).wire()?));
         let shared = Arc::new(Shared {
             nodes: (0..cluster.nodes().len()).map(node).collect::<Result<_>>()?,
-            has_steps: Feature::PlainRounds.is_in(cluster.node(0).wire()?.configuration().await?.version),
             begun: Instant::now(),
             random: Mutex::new(random),
             uids: Mutex::new(vec![None]),
@@ -143,7 +139,7 @@ impl Shared {
 
     /// Every other round is plain.
     fn usual_spec(&self, round: usize) -> Spec {
-        Spec { max_pairs: 2, plain: self.has_steps && round % 2 == 1 }
+        Spec { max_pairs: 2, plain: round % 2 == 1 }
     }
 
     fn spawn(self: &Arc<Self>, node: usize, round: usize, request: Request) {
@@ -151,7 +147,7 @@ impl Shared {
         // One start in five differs, in one option or the other.
         match self.random.lock().u8(..10) {
             0 => spec.max_pairs += 1,
-            1 => spec.plain = self.has_steps && !spec.plain,
+            1 => spec.plain = !spec.plain,
             _ => {}
         }
         self.calls.lock().spawn(async move {
@@ -185,12 +181,6 @@ impl Shared {
         if request.needs_uid() && !knows_uid {
             request = if random.bool() { Request::Start } else { Request::StartAndPublish };
         }
-        let request = match request {
-            Request::StartAndPublish if !self.has_steps && knows_uid => Request::PublishBatch,
-            Request::StartAndPublish if !self.has_steps => Request::Start,
-            Request::WaitAndDownload if !self.has_steps => Request::Lookup,
-            _ => request,
-        };
         Call { request, spec, worker: random.usize(..WORKERS.len()), value: random.u8(..2) }
     }
 }

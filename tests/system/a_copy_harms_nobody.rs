@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use silhouette_client::RoundSpec;
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Control, rounds::published};
-use silhouette_proto::COPY_OF_RUNNING_MEMBER;
+use silhouette_proto::v1::CheckReason;
 use silhouette_tests::system::recovery::{Contents, lose_other_disks, recover};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -24,7 +24,7 @@ async fn a_rehearsal_with_copies_of_all_disks_leaves_the_original_untouched() ->
     }
     copy.start_all().await?;
     for node in copy.nodes() {
-        node.unready_because(COPY_OF_RUNNING_MEMBER).await?;
+        node.unready_for(CheckReason::CopyOfRunningMember).await?;
     }
     let status = copy.control().run(&["cluster", "status"]).await?;
     ensure!(status.stdout.contains("keep one copy, empty the others, and recover"), "{status:?}");

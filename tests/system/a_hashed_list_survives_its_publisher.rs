@@ -89,7 +89,7 @@ async fn a_publisher_that_is_overtaken_fails_and_changes_nothing() -> Result<()>
         let refusal = slow.await.err().context("both succeed")?;
         outcome.context("nothing has changed meanwhile")??;
         ensure!(refusal.known_reason() == Some(Reason::ListReplaced), "{refusal}");
-        // Programs of 0.5 expect a refusal after a rollback, but not after a quicker publisher.
+        // Callers get a node's refusal after a rollback, but not after a quicker publisher.
         if expected == "first" {
             let Error::Refused(refusal) = refusal else { bail!("{refusal:?} is not a refusal") };
             ensure!(refusal.metadata("inService") == Some("blocklist/1"), "{refusal:?}");

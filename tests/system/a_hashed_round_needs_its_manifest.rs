@@ -20,7 +20,7 @@ use silhouette_tests::system::states::States;
 use silhouette_tls::ClientFiles;
 use tonic::{Request, Status};
 
-use crate::mirrors_serve_what_the_cluster_confirms::PATIENT_INTERVAL;
+use crate::mirrors_serve_what_the_cluster_confirms::{PATIENT_INTERVAL, catalogue_of};
 
 fn hashed() -> v1::RoundSpec {
     v1::RoundSpec { hashed: true, small_hint: true, max_pairs: Some(1_024), ..wire::spec(1) }
@@ -159,13 +159,9 @@ async fn callers_that_do_not_know_hashed_lists_get_no_description() -> Result<()
     for refusal in refusals {
         ensure!(refusal.reason == "CLIENT_TOO_OLD" && refusal.message.contains("update it"), "{refusal:?}");
     }
-    for accepts_hashed in [false, true] {
-        let request = v1::GetCatalogueRequest { rounds: vec!["*".to_owned()], accepts_hashed, ..Default::default() };
-        let listed = MirroringClient::new(wire.channel.clone()).get_catalogue(request).await?.into_inner().rounds;
-        let [entry] = listed.as_slice() else { anyhow::bail!("{listed:?}") };
-        ensure!(entry.round_id == "daily/1" && entry.round_uid == first, "{entry:?}");
-        ensure!(entry.for_nodes_only != accepts_hashed, "{entry:?}");
-    }
+    let listed = MirroringClient::new(wire.channel.clone()).get_catalogue(catalogue_of("*")).await?.into_inner().rounds;
+    let [entry] = listed.as_slice() else { anyhow::bail!("{listed:?}") };
+    ensure!(entry.round_id == "daily/1" && entry.round_uid == first && !entry.for_nodes_only, "{entry:?}");
     cluster.passed();
     Ok(())
 }
@@ -212,29 +208,18 @@ async fn manifests_are_guarded_at_any_node_and_survive_restarts_and_snapshots() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_version_five_refuses_hashed_rounds_and_logs_nothing_new() -> Result<()> {
-    let cluster = Cluster::of_version(5, 1, Configuration::short_times()).await?;
-    let (node, wire) = (cluster.node(0), cluster.node(0).wire()?);
-    let refusal = refused(wire.start("daily/1", hashed()).await)?;
-    ensure!(refusal.fields.contains_key("hashed") && refusal.message.contains("cluster upgrade"), "{refusal:?}");
+async fn an_unhashed_series_is_guarded_too_and_takes_no_hashed_round() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let wire = cluster.node(0).wire()?;
     let uid = cluster.client()?.series("daily").publish([("a.test", "")]).await?.round.uid.to_string();
     ensure!(refused(attach(&wire, &uid, b"first", "").await)?.reason == "INVALID_REQUEST");
-    ensure!(wire.round(&uid).await?.reserved_bytes == 0);
     ensure!(refused(roll_back(&wire, &uid, &"0".repeat(32)).await)?.reason == "ROUND_NOT_FOUND");
     let newer = cluster.client()?.series("daily").publish([("b.test", "")]).await?.round.uid.to_string();
     roll_back(&wire, &newer, &uid).await?;
     ensure!(refused(delete(&wire, &uid, true).await)?.reason == "LIST_IN_SERVICE");
     delete(&wire, &uid, false).await?;
-    for (command, expected) in
-        [("attach_manifest", false), ("delete_conditionally", false), ("roll_back", false), ("delete_round", true)]
-    {
-        let entries =
-            node.metric_with("silhouette_raft_entries_applied_total", &[&format!("command=\"{command}\"")]).await?;
-        ensure!((entries > 0.0) == expected, "{entries} entries of {command}");
-    }
 
     cluster.client()?.series("ordinary").publish([("a.test", "")]).await?;
-    cluster.client()?.cluster().upgrade().await?;
     let refusal = refused(wire.start("ordinary/2", hashed()).await)?;
     ensure!(refusal.reason == "SERIES_MIXED" && refusal.message.contains("series delete ordinary"), "{refusal:?}");
     wire.start("daily/3", hashed()).await?;

@@ -102,12 +102,9 @@ async fn its_file_is_encrypted_repaired_and_fetched_by_a_new_member() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_command_line_needs_the_upgrade_and_says_that_readers_see_all_keys() -> Result<()> {
-    let cluster = Cluster::of_version(4, 1, Configuration::short_times()).await?;
+async fn the_command_line_says_that_readers_of_a_plain_round_see_all_keys() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let (control, start) = (cluster.control(), ["round", "start", "plain", "--workers", "1", "--plain"]);
-    let early = control.run(&start).await?;
-    ensure!(early.code == 1 && early.stderr.contains("silhouettectl cluster upgrade"), "{early:?}");
-    control.run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
     let closed = control.run(&[&start[..], &["--downloads", "forbidden"]].concat()).await?;
     ensure!(closed.code == 1 && closed.stderr.contains("can only be downloaded"), "{closed:?}");
 

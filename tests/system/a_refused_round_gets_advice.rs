@@ -132,15 +132,6 @@ async fn a_refusal_keeps_its_details_and_points_to_a_list_of_reservations() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_sends_no_reservations_is_not_shown_as_reserving_nothing() -> Result<()> {
-    let cluster = Cluster::of_version(5, 1, Configuration::short_times()).await?;
-    let started = cluster.control().json(&["round", "start", "r1", "--workers", "1", "--max-pairs", "10"]).await?;
-    ensure!(started.get("reservedBytes").is_some_and(serde_json::Value::is_null), "{started}");
-    cluster.passed();
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn if_no_bound_fits_none_is_suggested() -> Result<()> {
     let cluster = Cluster::of(1, pod_of(512)).await?;
     let client = cluster.client()?;

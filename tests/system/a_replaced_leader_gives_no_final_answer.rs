@@ -96,7 +96,7 @@ async fn no_call_is_refused_or_answered_from_its_outdated_state() -> Result<()> 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_log_hangs_sends_callers_away() -> Result<()> {
     needs!(Need::Linux, Need::Program("cc"));
-    let cluster = Cluster::with_links_and_syncs(Version::Current, 3, Configuration::short_times()).await?;
+    let cluster = Cluster::with_links_and_syncs(3, Configuration::short_times()).await?;
     let old = cluster.leader().await?;
     let node = cluster.node(old).wire()?;
     cluster.syncs()?.hang(cluster.node(old).data())?;
@@ -120,7 +120,7 @@ async fn a_leader_whose_log_hangs_sends_callers_away() -> Result<()> {
 async fn a_leader_that_hangs_while_it_destroys_a_key_hands_over() -> Result<()> {
     needs!(Need::Linux, Need::Program("cc"));
     let configuration = Configuration::short_times().time("readiness.apply_lag", Duration::from_secs(1));
-    let cluster = Cluster::with_links_and_syncs(Version::Current, 3, configuration).await?;
+    let cluster = Cluster::with_links_and_syncs(3, configuration).await?;
     let client = cluster.client()?;
     let deleted = client.start_round("deleted", &RoundSpec::for_workers(1)).await?.uid;
     let kept = client.start_round("kept", &RoundSpec::for_workers(2)).await?.uid;

@@ -195,15 +195,12 @@ async fn a_small_hint_survives_a_restart_and_reaches_a_new_member() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_small_hint_needs_the_upgrade_and_counts_towards_the_memory() -> Result<()> {
-    let cluster = Cluster::of_version(4, 1, Configuration::short_times()).await?;
+async fn the_small_hint_counts_towards_the_memory() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let (client, node) = (cluster.client()?, cluster.node(0));
-    let refused = client.series("daily").publish(list(1)).await.err().context("version 4 has a small hint")?;
-    ensure!(refused.to_string().contains("silhouettectl cluster upgrade"), "{refused}");
     client.series("daily").publish(list(1)).full_hint().await?;
     let before = node.metric("silhouette_memory_reserved_bytes").await?;
 
-    client.cluster().upgrade().await?;
     client.series("daily").publish(list(2)).await?;
     let reserved = node.metric("silhouette_memory_reserved_bytes").await? - before;
     let shape = client.series("daily").newest().await?.shape;

@@ -264,9 +264,9 @@ async fn workers_publish_as_themselves_and_use_their_rounds_only() -> Result<()>
             let request =
                 v1::PublishBatchRequest { round_uid, worker, pairs: vec![pair("k", "v")], ..Default::default() };
             let mut request = with_token(request, &token)?;
-            // Only nodes may send this.
+            // Only nodes may send these. The principal is `{}`, which has every right.
             request.metadata_mut().insert("silhouette-forwarded", AsciiMetadataValue::from_static("1"));
-            request.metadata_mut().insert("silhouette-caller", AsciiMetadataValue::from_static("bnVsbA=="));
+            request.metadata_mut().insert("silhouette-principal", AsciiMetadataValue::from_static("e30="));
             Ok(wire.rounds.clone().publish_batch(request).await.map(|answer| answer.into_inner().already))
         };
         let Refused { reason, message, .. } = refused(publish(&ours.round_uid, "w4").await?)?;

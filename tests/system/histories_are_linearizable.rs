@@ -4,7 +4,7 @@
 //! `silhouette_tests::system::histories` describes the schedules and their checker.
 
 use anyhow::{Result, bail};
-use silhouette_harness::{binaries::Version, cluster::Cluster, configuration::Configuration, needs, needs::Need};
+use silhouette_harness::{cluster::Cluster, configuration::Configuration, needs, needs::Need};
 use silhouette_tests::system::{
     histories::{Episode, History},
     seeds,
@@ -23,7 +23,7 @@ async fn a_history_of_calls_is_linearizable() -> Result<()> {
 async fn run(seed: u64) -> Result<()> {
     let size = if seed.is_multiple_of(5) { 5 } else { 3 };
     let episodes = Episode::draw(EPISODES, seed);
-    let mut cluster = Cluster::with_links_and_syncs(Version::Current, size, Configuration::quick_elections()).await?;
+    let mut cluster = Cluster::with_links_and_syncs(size, Configuration::quick_elections()).await?;
     let history = History::record(&mut cluster, &episodes, seed).await?;
     let answers = history.events.len();
     if let Some(violation) = spawn_blocking(move || history.violation()).await? {

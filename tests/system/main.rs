@@ -48,6 +48,7 @@ mod members_find_each_other;
 mod membership_changes_are_atomic;
 mod metrics_follow_commits_and_rounds;
 mod mirrors_serve_what_the_cluster_confirms;
+mod no_code_serves_old_programs;
 mod no_second_cluster_is_founded;
 mod one_surviving_disk_is_enough;
 mod packed_graph_rounds;

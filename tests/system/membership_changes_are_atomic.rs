@@ -189,7 +189,7 @@ async fn a_wiped_voter_is_not_added_again_as_a_fourth_and_a_lost_one_is_reported
     let leader = cluster.node(cluster.leader().await?).wire()?;
     assert_eq!(leader.configuration().await?.members.len(), 3, "nothing has changed");
 
-    // Add it as 0.1 did, beside the voter whose disk is gone.
+    // Add it anyway, beside the voter whose disk is gone.
     let fourth = add_learner(&leader, cluster.node(index), 0).await?;
     caught_up(&leader, &[fourth]).await?;
     change(&leader, &[(fourth, v1::MemberAction::Promote)], Duration::ZERO).await?;

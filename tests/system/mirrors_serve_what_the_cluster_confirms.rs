@@ -27,7 +27,7 @@ use silhouette_harness::{
     waiting::eventually,
     wire::{self, refused, spec},
 };
-use silhouette_proto::v1;
+use silhouette_proto::v1::{self, mirroring_client::MirroringClient};
 use silhouette_tests::system::forgery::{Forgery, Proxies};
 use silhouette_tls::ClientFiles;
 
@@ -70,9 +70,37 @@ fn client_of(mirror: &Node) -> Result<Client> {
     Ok(Client::builder().endpoint(endpoint(mirror)).build()?)
 }
 
-/// How a client of 0.4, which knows no marks, asks for the list of `daily`.
+/// How a gRPC client that does not accept marks asks for the list of `daily`.
 fn request_without_marks() -> v1::GetShapeRequest {
     v1::GetShapeRequest { round: Some(v1::get_shape_request::Round::Series("daily".into())), ..Default::default() }
+}
+
+/// How a mirror asks for the rounds that match this pattern.
+pub(crate) fn catalogue_of(pattern: &str) -> v1::GetCatalogueRequest {
+    v1::GetCatalogueRequest {
+        rounds: vec![pattern.to_owned()],
+        accepts_hashed: true,
+        accepts_refusals: true,
+        accepts_founding: true,
+        ..Default::default()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mirror_that_lacks_any_of_the_flags_is_told_to_update() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let mut mirroring = MirroringClient::new(cluster.node(0).wire()?.channel);
+    mirroring.get_catalogue(catalogue_of("*")).await?;
+    for request in [
+        v1::GetCatalogueRequest { accepts_hashed: false, ..catalogue_of("*") },
+        v1::GetCatalogueRequest { accepts_refusals: false, ..catalogue_of("*") },
+        v1::GetCatalogueRequest { accepts_founding: false, ..catalogue_of("*") },
+    ] {
+        let refusal = refused(mirroring.get_catalogue(request).await)?;
+        ensure!(refusal.reason == "CLIENT_TOO_OLD" && refusal.message.contains("update"), "{refusal:?}");
+    }
+    cluster.passed();
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,6 +29,8 @@ use silhouette_pir::okvs::Encoding;
 use silhouette_proto::v1;
 use silhouette_tests::system::search::{Needles, files, read_unless_blank};
 
+use crate::released_data_opens_whole::{Opened, UNPACKER, text_pairs};
+
 /// The name of a round, and of a worker once its round is sealed, is stored in plaintext. So it is the positive control of the search.
 const CANARY: &str = "canary-worker-of-the-search";
 
@@ -186,28 +188,21 @@ fn revealing_files(node: &Node, guesses: &Pairs) -> Result<Vec<PathBuf>> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn values_of_guessed_names_cannot_be_read_from_a_disk() -> Result<()> {
-    let mut cluster = Cluster::of_version(1, 3, Configuration::short_times()).await?;
-    let client = cluster.client()?;
-    let pairs: Pairs =
-        (0..1000_u64).map(|number| (format!("vertex-{number}").into_bytes(), number.to_le_bytes().to_vec())).collect();
-    let publish = async |name: &str| {
-        let uid = client.start_round(name, &RoundSpec::for_workers(1)).await?.uid;
-        client.publish(uid, CANARY, pairs.clone()).await?;
-        client.wait(uid).await?;
-        cluster.node(0).wire()?.destroyed_by(&uid.to_string(), &live_members(&cluster).await?).await?;
-        anyhow::Ok(uid)
-    };
-    let before = publish("before").await?;
-    cluster.settled().await?;
-    for node in cluster.nodes() {
-        ensure!(
-            !revealing_files(node, &pairs)?.is_empty(),
-            "the encoding is not found where earlier versions can read it"
-        );
+    needs!(UNPACKER);
+    let mut opened = Opened::unpack("format-1.tar.xz", Configuration::short_times()).await?;
+    // The pairs of its round `ready/small`.
+    let pairs = text_pairs("vertex-", 0..1_000, |k| k * k % 97);
+    for node in opened.cluster.nodes() {
+        ensure!(!revealing_files(node, &pairs)?.is_empty(), "the search misses an encoding that is in plaintext");
     }
-    cluster.control().run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
-    let rounds = [before, publish("after").await?];
-    for moment in ["upgraded", "after a crash of all"] {
+    opened.start().await?;
+    let (client, cluster) = (opened.cluster.client()?, &mut opened.cluster);
+    let new = client.start_and_publish("new", &RoundSpec::for_workers(1), CANARY, pairs.clone()).await?.round;
+    client.wait(new).await?;
+    cluster.node(0).wire()?.destroyed_by(&new.to_string(), &live_members(cluster).await?).await?;
+    cluster.settled().await?;
+    let rounds = [client.get_round("ready/small").await?.uid, new];
+    for moment in ["converted", "after a crash of all"] {
         for node in cluster.nodes() {
             eventually("no file reveals the values of guessed names", async || {
                 let found = revealing_files(node, &pairs)?;
@@ -219,21 +214,22 @@ async fn values_of_guessed_names_cannot_be_read_from_a_disk() -> Result<()> {
         for uid in rounds {
             check_answers(&client, uid, &pairs, Mode::Download).await?;
         }
-        restart_all(&mut cluster).await?;
+        restart_all(cluster).await?;
     }
 
     // Encrypted data is gone once its key is.
     for node in cluster.nodes() {
-        let names: Vec<_> = keys_in(node.data())?.into_keys().collect();
-        ensure!(names.len() == rounds.len(), "{} has the keys {names:?}", node.name());
+        for uid in rounds {
+            ensure!(has_key(node.data(), format!("{uid}.encoding"))?, "{} has no key for {uid}", node.name());
+        }
     }
-    for uid in rounds {
-        client.delete_round(uid).await?;
+    for round in client.list_rounds().await? {
+        client.delete_round(round.uid).await?;
     }
     for node in cluster.nodes() {
         eventually("nothing is left of deleted rounds", async || has_no_keys_or_encodings(node)).await?;
     }
-    cluster.passed();
+    opened.cluster.passed();
     Ok(())
 }
 

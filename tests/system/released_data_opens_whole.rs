@@ -1,4 +1,5 @@
 //! The data that released versions left behind opens whole, and their unfinished rounds and graph runs continue.
+//! Nobody runs `cluster upgrade`: the nodes convert their files, and the leader raises the cluster's version.
 //!
 //! Each archive holds the data directories `node1` to `node3` of one cluster. Never create an archive again: its value is
 //! that an earlier program wrote it. A new format gets a new archive.
@@ -13,11 +14,14 @@
 //! | `format-6.tar.xz` | 0.6 (3aa3037d) | cluster version 7, killed: URLs, ranges, holes, several sources, shared seeds, a spare list, a rollback that one member has yet to apply, a revocation |
 //! | `format-7.tar.xz` | 0.7 (d94da2fa) | cluster version 7, killed: manifests with the sizes of allowlists, and a finished and a half-finished graph run that denoise |
 //! | `format-8.tar.xz` | 0.8 (5f3fdd8e) | cluster version 7, killed: a finished graph run with a ceiling, and a member that has stopped because it is ahead of its leader |
+//! | `format-9.tar.xz` | 0.9 (8f41818d) | cluster version 7, killed: rounds of each kind with default flags, ended rounds, a recovered cluster, and a survivor that was killed during its recovery |
 
+mod conversion;
 mod format_5;
 mod format_6;
 mod format_7;
 mod format_8;
+mod format_9;
 
 use std::{
     collections::BTreeMap,
@@ -40,9 +44,15 @@ use silhouette_harness::{
     addresses::Addresses, binaries::binary, cluster::Cluster, configuration::Configuration, needs, needs::Need,
     rounds::Pairs, waiting::within,
 };
-use silhouette_proto::v1::{self, publish_values_response::Event};
+use silhouette_proto::{
+    MINIMUM_VERSION,
+    v1::{self, publish_values_response::Event},
+};
 use silhouette_tests::system::states::States;
 use tokio::process::Command;
+
+use self::conversion::is_converted;
+pub(crate) use self::conversion::{converted, key_files};
 
 /// The stored members know each other by fixed ports, so only one archive can be open on a machine at a time. The test
 /// that listens on this port may use them.
@@ -56,8 +66,8 @@ const NUMBERED_WORKERS: [&str; 2] = ["0", "1"];
 const NAMED_WORKERS: [&str; 2] = ["north", "south"];
 
 /// Current nodes that run on the data of an archive.
-struct Opened {
-    cluster: Cluster,
+pub(crate) struct Opened {
+    pub(crate) cluster: Cluster,
     /// The archive's other files.
     files: PathBuf,
     /// Declared last, so that it is released after the nodes have ended.
@@ -66,12 +76,19 @@ struct Opened {
 
 impl Opened {
     async fn from_archive(name: &str) -> Result<Self> {
+        let mut opened = Self::unpack(name, Configuration::short_times()).await?;
+        opened.start().await?;
+        Ok(opened)
+    }
+
+    /// Nodes that have the archive's data, and do not run yet.
+    pub(crate) async fn unpack(name: &str, configuration: Configuration) -> Result<Self> {
         let local = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let lock = within(LOCK_TIME_LIMIT, &format!("port {LOCK_PORT} is free"), async || {
             Ok(TcpListener::bind(local(LOCK_PORT))?)
         })
         .await?;
-        let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
+        let mut cluster = Cluster::unstarted(3, configuration)?;
         let files = cluster.folder().join("archive");
         fs::create_dir(&files)?;
         let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("system/released_data_opens_whole").join(name);
@@ -84,9 +101,29 @@ impl Opened {
             let [client, peer, http] = [27_610, 27_620, 27_630].map(|base| local(base + number));
             node.move_to(Addresses { client, peer, http });
         }
-        cluster.start_all().await?;
-        cluster.settled().await?;
         Ok(Self { cluster, files, _lock: lock })
+    }
+
+    /// Gives a node that does not run another data directory of the archive.
+    fn replace_data(&self, index: usize, directory: &str) -> Result<()> {
+        let data = self.cluster.node(index).data();
+        fs::remove_dir_all(data)?;
+        Ok(fs::rename(self.files.join(directory), data)?)
+    }
+
+    /// Starts the nodes that do not run, and waits until the cluster has raised its version and every node has converted its files.
+    pub(crate) async fn start(&mut self) -> Result<()> {
+        for index in 0..3 {
+            if !self.cluster.node(index).is_up() {
+                self.cluster.node_mut(index).start().await?;
+            }
+        }
+        self.cluster.reaches_version(MINIMUM_VERSION).await?;
+        self.cluster.settled().await?;
+        for node in self.cluster.nodes() {
+            converted(node.data()).await?;
+        }
+        Ok(())
     }
 
     /// Checks that the cluster has exactly these rounds, oldest first.
@@ -112,8 +149,8 @@ impl Opened {
         Ok(())
     }
 
-    /// Checks that each node returns these values: all of them by download, and some by private queries.
-    async fn has_values(&self, id: &str, pairs: &Pairs) -> Result<()> {
+    /// Checks that each running node returns these values: all of them by download, and some by private queries.
+    pub(crate) async fn has_values(&self, id: &str, pairs: &Pairs) -> Result<()> {
         const QUERIED: usize = 8;
         let client = self.cluster.client()?;
         let round = client.wait(client.get_round(id).await?.uid).await?;
@@ -125,7 +162,7 @@ impl Opened {
         if round.spec.downloads == Downloads::Allowed {
             lookups.push((Mode::Download, pairs.clone()));
         }
-        for (index, node) in self.cluster.nodes().iter().enumerate() {
+        for (index, node) in self.cluster.nodes().iter().enumerate().filter(|(_, node)| node.is_up()) {
             for (mode, pairs) in &lookups {
                 let (keys, values): (Vec<_>, Vec<_>) =
                     pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).unzip();
@@ -146,7 +183,7 @@ impl Opened {
     }
 
     /// Checks the three rounds that formats 1 and 2 have, and completes the one that is open.
-    async fn has_the_common_rounds(&self) -> Result<()> {
+    pub(crate) async fn has_the_common_rounds(&self) -> Result<()> {
         self.has_values("ready/small", &text_pairs("vertex-", 0..1_000, |k| k * k % 97)).await?;
         let last = [("x", "1"), ("y", "2"), ("z", "2")].map(|(key, value)| (key.into(), value.into()));
         self.has_values("ready/last", &last.to_vec()).await?;
@@ -229,7 +266,9 @@ impl Opened {
         Ok(())
     }
 
-    async fn passed(self) -> Result<()> {
+    /// Checks that the members agree, and that they have written the new rounds in the newest formats.
+    pub(crate) async fn passed(self) -> Result<()> {
+        self.cluster.nodes().iter().try_for_each(|node| is_converted(node.data()))?;
         States::new([1; 32]).are_equal(&self.cluster).await?;
         self.cluster.passed();
         Ok(())
@@ -237,17 +276,20 @@ impl Opened {
 }
 
 /// The pairs `PREFIXk` for these `k`, with values in decimal digits.
-fn text_pairs(prefix: &str, numbers: std::ops::Range<u64>, value: impl Fn(u64) -> u64) -> Pairs {
+pub(crate) fn text_pairs(prefix: &str, numbers: std::ops::Range<u64>, value: impl Fn(u64) -> u64) -> Pairs {
     numbers.map(|k| (format!("{prefix}{k}").into_bytes(), value(k).to_string().into_bytes())).collect()
 }
 
 /// GNU tar leaves decompression to another program; the tar of macOS does not.
-const UNPACKER: Need = Need::Program(if cfg!(target_os = "macos") { "tar" } else { "xz" });
+pub(crate) const UNPACKER: Need = Need::Program(if cfg!(target_os = "macos") { "tar" } else { "xz" });
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rounds_of_format_1_open_and_continue() -> Result<()> {
     needs!(UNPACKER);
-    let opened = Opened::from_archive("format-1.tar.xz").await?;
+    format_1_continues(Opened::from_archive("format-1.tar.xz").await?).await
+}
+
+async fn format_1_continues(opened: Opened) -> Result<()> {
     let rounds = [
         ("ready/small", Phase::Ready),
         ("ready/fixed", Phase::Ready),
@@ -269,10 +311,6 @@ async fn the_rounds_of_format_1_open_and_continue() -> Result<()> {
     opened.has_values("open/named", &pairs.to_vec()).await?;
 
     opened.has_retired(&["deleted/one"]).await?;
-
-    // Raising the cluster version encrypts the stored encodings.
-    opened.cluster.control().run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
-    opened.has_values("ready/fixed", &fixed).await.context("after the upgrade")?;
     opened.passed().await
 }
 
@@ -313,7 +351,10 @@ async fn the_rounds_and_graph_runs_of_format_2_open_and_continue() -> Result<()>
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rounds_uploads_and_graph_runs_of_format_3_open_and_continue() -> Result<()> {
     needs!(UNPACKER);
-    let opened = Opened::from_archive("format-3.tar.xz").await?;
+    format_3_continues(Opened::from_archive("format-3.tar.xz").await?).await
+}
+
+async fn format_3_continues(opened: Opened) -> Result<()> {
     let rounds = [
         ("ready/typed", Phase::Ready),
         ("failed/late", Phase::Failed),

@@ -9,8 +9,11 @@ use silhouette_harness::{
     cluster::Cluster, configuration::Configuration, control::Control, node::Node, rounds::live_members,
     waiting::eventually,
 };
-use silhouette_proto::AHEAD_OF_LEADER;
-use silhouette_tests::system::recovery::{lose_other_disks, recover};
+use silhouette_proto::v1::CheckReason;
+use silhouette_tests::system::{
+    recovery::{lose_other_disks, recover},
+    states::AHEAD_IN_LOG,
+};
 
 use crate::a_series_is_replaced_whole::{list, read};
 
@@ -65,7 +68,7 @@ async fn restore(cluster: &mut Cluster, [first, second, third]: [usize; 3]) -> R
 }
 
 async fn is_ahead(node: &Node) -> Result<bool> {
-    Ok(node.probe("/readyz?verbose").await?.body.contains(AHEAD_OF_LEADER))
+    node.fails_check(CheckReason::AheadOfLeader).await
 }
 
 /// The number of the list that a ready node serves; `None` if it has stopped because it is ahead of its leader.
@@ -106,7 +109,9 @@ async fn the_newest_disk_stops_if_it_starts_last_and_the_cluster_can_be_recovere
         cluster.client_of(MIDDLE)?.series("daily").publish(list(number)).await?;
     }
     cluster.node_mut(NEWEST).start().await?;
-    cluster.node(NEWEST).unready_because(AHEAD_OF_LEADER).await?;
+    cluster.node(NEWEST).unready_for(CheckReason::AheadOfLeader).await?;
+    // Other tests search the logs for these words.
+    cluster.node(NEWEST).logs(AHEAD_IN_LOG).await?;
     assert_eq!(encoding_files(&cluster, NEWEST)?, files);
 
     // The manual's advice.

@@ -1,11 +1,11 @@
-//! The order of a follower's writes and syncs during a round's life, as `strace` shows it.
+//! The order of a follower's writes and syncs during a round's life and while it converts old keys, as `strace` shows it.
 //!
 //! Power cuts cannot show all of it: ext4 keeps a new file even if its directory was not synced, and does not reorder
 //! writes. Nor do they show that a key is overwritten.
 
 mod trace;
 
-use std::{fs, path::Path};
+use std::{fs, path::PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::RoundSpec;
@@ -18,12 +18,12 @@ use silhouette_harness::{
     rounds::live_members,
     waiting::{TIME_LIMIT, eventually},
 };
-use silhouette_proto::{LATEST_VERSION, v1};
 
 use self::trace::{
     Action::{Rename, Sync, Unlink, Write},
     Call, STRACE,
 };
+use crate::released_data_opens_whole::{Opened, UNPACKER, converted, key_files};
 
 const REPORT_HELD: &str = r#"command="report_held""#;
 
@@ -34,18 +34,10 @@ const ZEROS: &str = r#""\0\0\0\0\0\0\0\0"#;
 async fn every_write_is_synced_before_anything_relies_on_it() -> Result<()> {
     // Nodes forbid other processes to read their memory, so only root can trace them.
     needs!(Need::Namespaces, Need::Program("strace"));
-    // Version 4 has a file for each key, and stores an encoding before it is reported.
-    trace_a_round(4).await.context("at cluster version 4")?;
-    trace_a_round(LATEST_VERSION).await
-}
-
-async fn trace_a_round(version: u32) -> Result<()> {
     let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
-    let output = cluster.folder().join("trace");
-    let launcher = STRACE.split(' ').map(str::to_owned).chain(["-o".to_owned(), output.display().to_string()]);
-    cluster.node_mut(0).launch_with(launcher.collect());
+    let output = trace_first_node(&mut cluster);
     cluster.start_all().await?;
-    cluster.form_at(version).await?;
+    cluster.form().await?;
     let uid = live_through_a_round(&mut cluster).await?;
 
     let data = cluster.node(0).data().to_owned();
@@ -60,22 +52,49 @@ async fn trace_a_round(version: u32) -> Result<()> {
     .await?;
     let calls = trace::parse(&trace, &data);
     files_are_synced_before_and_after_their_rename(&calls)?;
-    let (report, encoding_key) = if version == LATEST_VERSION {
-        each_key_is_synced_when_it_is_made_and_when_it_is_overwritten(&calls)?;
-        ("ReportHeld", SLOTS.to_owned())
-    } else {
-        for key in [format!("keys/{uid}"), format!("keys/{uid}.encoding")] {
-            a_key_is_synced_when_it_is_made_and_overwritten_before_it_is_unlinked(&calls, Path::new(&key))?;
-        }
-        ("ReportEncoding", format!("keys/{uid}.encoding"))
-    };
+    each_key_is_synced_when_it_is_made_and_when_it_is_overwritten(&calls)?;
     the_watermark_follows_the_sync_of_the_log(&calls)?;
-    an_encoding_is_reported_once_its_files_and_the_sealing_are_synced(&calls, report)?;
-    let destruction =
-        calls.iter().rposition(|call| call.is(Write, &encoding_key)).context("the key is never written")?;
+    an_encoding_is_reported_once_its_files_and_the_sealing_are_synced(&calls)?;
+    let destruction = calls.iter().rposition(|call| call.is(Write, SLOTS)).context("the key is never written")?;
     phase_is_synced(&calls[..destruction], "Ended").context("before the key of the encoding is destroyed")?;
     cluster.passed();
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_key_file_is_overwritten_and_unlinked_once_its_slot_is_synced() -> Result<()> {
+    needs!(Need::Namespaces, Need::Program("strace"), UNPACKER);
+    let mut opened = Opened::unpack("format-3.tar.xz", Configuration::short_times()).await?;
+    let (output, data) = (trace_first_node(&mut opened.cluster), opened.cluster.node(0).data().to_owned());
+    let keys = key_files(&data)?;
+    ensure!(!keys.is_empty(), "the archive has no key files");
+    opened.cluster.node_mut(0).start().await?;
+    converted(&data).await?;
+    eventually("the trace shows every key's end", async || {
+        let trace = fs::read_to_string(&output)?;
+        let calls = trace::parse(&trace, &data);
+        for key in &keys {
+            let (before, mut after) = calls.split_at(position(&calls, |call| call.is(Write, key))?);
+            let last = before.iter().rfind(|call| call.is(Write, SLOTS) || call.is(Sync, SLOTS));
+            ensure!(last.is_some_and(|call| call.action == Sync), "{} is overwritten after {last:?}", key.display());
+            ensure!(after[0].rest.contains(ZEROS), "{} is not overwritten with zeros", key.display());
+            for (action, path) in [(Sync, key.as_path()), (Unlink, key), (Sync, "keys".as_ref())] {
+                after = &after[position(after, |call| call.is(action, path))?..];
+            }
+        }
+        Ok(())
+    })
+    .await?;
+    opened.cluster.passed();
+    Ok(())
+}
+
+/// Runs the first node under `strace` from its next start on, and returns the path of the trace.
+fn trace_first_node(cluster: &mut Cluster) -> PathBuf {
+    let output = cluster.folder().join("trace");
+    let launcher = STRACE.split(' ').map(str::to_owned).chain(["-o".to_owned(), output.display().to_string()]);
+    cluster.node_mut(0).launch_with(launcher.collect());
+    output
 }
 
 /// Takes a round from its start to its deletion, with the first node as a follower. Returns its uid.
@@ -96,11 +115,8 @@ async fn live_through_a_round(cluster: &mut Cluster) -> Result<String> {
     let uid = client.start_round("traced", &RoundSpec::for_workers(1).max_pairs(1)).await?.uid;
     client.publish(uid, "w0", [("vertex-17", "3")]).await?;
     eventually("the traced node reports", async || {
-        let round = wire.round(&uid.to_string()).await?;
-        let has_encoded = round.members.iter().any(|member| member.encoding() == v1::EncodingStatus::Encoded);
         let held = cluster.node(leader).metric_with("silhouette_raft_entries_applied_total", &[REPORT_HELD]).await?;
-        let has_stored = if round.cluster_version == LATEST_VERSION { held > 0.0 } else { has_encoded };
-        ensure!(has_stored, "no member has reported that it has stored the encoding");
+        ensure!(held > 0.0, "no member has reported that it has stored the encoding");
         Ok(())
     })
     .await?;
@@ -132,19 +148,6 @@ fn is_rename_synced(calls: &[Call<'_>], index: usize) -> bool {
     next.zip(rename.path.parent()).is_some_and(|(next, directory)| next.is(Sync, directory))
 }
 
-fn a_key_is_synced_when_it_is_made_and_overwritten_before_it_is_unlinked(calls: &[Call<'_>], key: &Path) -> Result<()> {
-    let directory = Path::new("keys");
-    let making = [(Write, key), (Sync, key), (Sync, directory)];
-    let destroying = [(Write, key), (Sync, key), (Unlink, key), (Sync, directory)];
-    for (expected, writes_zeros) in [(&making[..], false), (&destroying[..], true)] {
-        let first = position(calls, |call| call.is(Write, key) && call.rest.contains(ZEROS) == writes_zeros)?;
-        let of_thread = calls[first..].iter().filter(|call| call.thread == calls[first].thread);
-        let found: Vec<_> = of_thread.map(|call| (call.action, call.path.as_path())).take(expected.len()).collect();
-        ensure!(found == expected, "found {found:?} instead of {expected:?}");
-    }
-    Ok(())
-}
-
 fn each_key_is_synced_when_it_is_made_and_when_it_is_overwritten(calls: &[Call<'_>]) -> Result<()> {
     let writes: Vec<_> = (0..calls.len()).filter(|index| calls[*index].is(Write, SLOTS)).collect();
     // The file's first blocks, and then each of the round's two keys twice.
@@ -169,8 +172,8 @@ fn the_watermark_follows_the_sync_of_the_log(calls: &[Call<'_>]) -> Result<()> {
     Ok(())
 }
 
-fn an_encoding_is_reported_once_its_files_and_the_sealing_are_synced(calls: &[Call<'_>], report: &str) -> Result<()> {
-    let before = &calls[..position(calls, |call| call.sends(report))?];
+fn an_encoding_is_reported_once_its_files_and_the_sealing_are_synced(calls: &[Call<'_>]) -> Result<()> {
+    let before = &calls[..position(calls, |call| call.sends("ReportHeld"))?];
     let synced = before.iter().enumerate().filter(|(index, call)| {
         call.action == Rename && call.path.starts_with("encodings") && is_rename_synced(before, *index)
     });

@@ -1,91 +1,116 @@
-//! Raising a cluster's version: every member is asked before, and none can go back afterwards.
+//! A leader raises an old cluster's version once every member answers. Until then, clients can read but not write.
 
 use std::fs;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
+    needs,
     node::Node,
-    rounds::{check_answers, published},
     waiting::eventually,
-    wire::refused,
+    wire::{refused, spec},
 };
-use silhouette_proto::{LATEST_VERSION, v1};
-use silhouette_tests::system::states::States;
+use silhouette_proto::{LATEST_VERSION, MINIMUM_VERSION, v1};
+use tonic::Code;
 
-/// Whether programs of the first release refuse the node's data directory.
-fn is_marked(node: &Node) -> Result<bool> {
-    let identity = fs::read_to_string(node.data().join("identity.json"))?;
-    ensure!(identity.contains("silhouette 0.2 or later") != identity.contains("\"member\""), "{identity}");
-    Ok(identity.contains("silhouette 0.2 or later"))
+use crate::released_data_opens_whole::{Opened, UNPACKER, text_pairs};
+
+/// The node that stays down.
+const AWAY: usize = 2;
+
+fn stored_identity(node: &Node) -> Result<Value> {
+    Ok(serde_json::from_slice(&fs::read(node.data().join("identity.json"))?)?)
 }
 
-/// Waits until every running node has applied this version, and checks whether their directories are marked for it.
+/// Waits until every running node has applied this version, and checks that their directories are marked for it.
 async fn is_everywhere(cluster: &Cluster, version: u32) -> Result<()> {
+    cluster.reaches_version(version).await?;
     for node in cluster.nodes().iter().filter(|node| node.is_up()) {
-        eventually(&format!("{} has version {version}", node.name()), async || {
-            let configuration = node.wire()?.configuration().await?;
-            ensure!(configuration.version == version, "it has version {}", configuration.version);
-            Ok(())
-        })
-        .await?;
-        ensure!(is_marked(node)? == (version > 1), "{} is marked wrongly for version {version}", node.name());
+        ensure!(stored_identity(node)?["version"] == version, "{} is not marked for version {version}", node.name());
     }
     Ok(())
 }
 
+/// Starts two nodes of the oldest archive. Returns the id of the third member, once the leader waits only for that one.
+async fn held_up() -> Result<(Opened, u64)> {
+    let mut opened = Opened::unpack("format-1.tar.xz", Configuration::short_times()).await?;
+    let cluster = &mut opened.cluster;
+    let member = stored_identity(cluster.node(AWAY))?["id"].as_u64().context("a member has an id")?;
+    for index in 0..AWAY {
+        cluster.node_mut(index).start().await?;
+    }
+    eventually("the leader names the member", async || {
+        let blockers = cluster.node(cluster.leader().await?).wire()?.status().await?.upgrade_blocker_ids;
+        ensure!(blockers == [member], "it names {blockers:?}");
+        Ok(())
+    })
+    .await?;
+    Ok((opened, member))
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upgrade_needs_every_member_and_marks_their_directories() -> Result<()> {
-    let mut cluster = Cluster::of_version(1, 3, Configuration::short_times()).await?;
-    is_everywhere(&cluster, 1).await?;
-    let (uid, pairs) = published(&cluster, "kept", &RoundSpec::for_workers(1), 1).await?;
-    let control = cluster.control();
-    let status = control.healthy_status().await?;
-    ensure!(status.stdout.contains("$ silhouettectl cluster upgrade"), "{status:?}");
-    let tried = control.run(&["cluster", "upgrade", "--dry-run"]).await?;
-    ensure!(
-        tried.code == 0 && tried.stdout.ends_with(&format!("has version {LATEST_VERSION} (dry run)\n")),
-        "{tried:?}"
-    );
-    is_everywhere(&cluster, 1).await?;
-
-    let start = ["round", "start", "short", "--workers", "1", "--fixed-value-bytes", "1", "--absent-keys", "undefined"];
-    let refused = control.run(&start).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("silhouettectl cluster upgrade"), "{refused:?}");
-
-    let refused = control.run(&["round", "start", "typed", "--workers", "1", "--value-type", "i64"]).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("silhouettectl cluster upgrade"), "{refused:?}");
-
-    let away = cluster.follower().await?;
-    let member = cluster.node(away).wire()?.identity().await?.member_id;
-    cluster.node_mut(away).kill()?;
+async fn writes_wait_for_a_member_that_is_down_and_reads_do_not() -> Result<()> {
+    needs!(UNPACKER);
+    let (mut opened, member) = held_up().await?;
+    let (cluster, control, name) = (&opened.cluster, opened.cluster.control(), format!("member {member}"));
+    let status = control.run(&["cluster", "status"]).await?;
+    let is_named = status.stdout.lines().any(|line| line.contains("version") && line.contains(&name));
+    ensure!(status.code == 5 && is_named, "{status:?}");
+    for index in 0..AWAY {
+        let refusal = refused(cluster.node(index).wire()?.start("early", spec(1)).await)?;
+        ensure!(refusal.code == Code::Unavailable && refusal.reason == "UPGRADE_PENDING", "{refusal:?}");
+        ensure!(
+            refusal.metadata["memberIds"] == member.to_string() && refusal.message.contains(&member.to_string()),
+            "{refusal:?}"
+        );
+    }
     let stopped = control.run(&["cluster", "upgrade", "--yes"]).await?;
-    let named = stopped.stderr.contains(&format!("member {member} ")) && stopped.stderr.contains("MEMBER_UNREACHABLE");
-    ensure!(stopped.code == 1 && named, "{stopped:?}");
-    is_everywhere(&cluster, 1).await?;
+    ensure!(stopped.code == 1 && stopped.stderr.contains(&name), "{stopped:?}");
+    opened.has_values("ready/small", &text_pairs("vertex-", 0..1_000, |k| k * k % 97)).await?;
+    cluster.reaches_version(1).await?;
 
-    cluster.node_mut(away).start().await?;
-    cluster.all_ready().await?;
-    let raised = control.run(&["cluster", "upgrade", "--yes"]).await?;
-    ensure!(raised.code == 0 && raised.stdout.ends_with(&format!("has version {LATEST_VERSION}\n")), "{raised:?}");
-    is_everywhere(&cluster, LATEST_VERSION).await?;
+    opened.cluster.node_mut(AWAY).start().await?;
+    is_everywhere(&opened.cluster, MINIMUM_VERSION).await?;
+    looked_up_without_tags(&opened.cluster).await?;
+    control.healthy_status().await?;
     let again = control.run(&["cluster", "upgrade", "--yes"]).await?;
     ensure!(again.code == 0 && again.stdout.ends_with("unchanged\n"), "{again:?}");
 
     // A member that joins later gets the version from a snapshot or from the log.
-    cluster.replace(away).await?;
-    let other = cluster.follower().await?;
-    cluster.node_mut(other).stop().await?;
-    cluster.node_mut(other).start().await?;
-    cluster.settled().await?;
+    opened.cluster.replace(AWAY).await?;
+    is_everywhere(&opened.cluster, MINIMUM_VERSION).await?;
+    opened.has_values("ready/small", &text_pairs("vertex-", 0..1_000, |k| k * k % 97)).await?;
+    opened.passed().await
+}
+
+/// A cluster of three cannot just remove a voter, since two voters tolerate no failure.
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_succeed_once_the_member_that_is_down_is_replaced() -> Result<()> {
+    needs!(UNPACKER);
+    let (mut opened, member) = held_up().await?;
+    let node = opened.cluster.node_mut(AWAY);
+    node.wipe()?;
+    node.start().await?;
+    let endpoint = node.addresses().client.to_string();
+    opened.cluster.admit(&endpoint, Some(member)).await?;
+    is_everywhere(&opened.cluster, MINIMUM_VERSION).await?;
+    opened.has_the_common_rounds().await?;
+    opened.passed().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_cluster_is_created_below_the_minimum_version() -> Result<()> {
+    let mut cluster = Cluster::unformed(1, Configuration::short_times()).await?;
+    let (cluster_id, version) = ("old".to_owned(), MINIMUM_VERSION - 1);
+    let request = v1::BootstrapRequest { cluster_id, initial_members: 1, version, ..Default::default() };
+    let refusal = refused(cluster.node(0).wire()?.cluster.bootstrap(request).await)?;
+    ensure!(refusal.message.contains("version"), "{refusal:?}");
+    // The node is still empty.
+    cluster.form().await?;
     is_everywhere(&cluster, LATEST_VERSION).await?;
-    States::new([7; 32]).are_equal(&cluster).await?;
-    for index in 0..3 {
-        check_answers(&cluster.client_of(index)?, uid, &pairs, Mode::Pir).await?;
-    }
-    looked_up_without_tags(&cluster).await?;
     cluster.passed();
     Ok(())
 }

@@ -14,7 +14,7 @@ async fn each_source_is_read_in_its_own_form_and_the_allowlist_beats_all() -> Re
     let flags = format!("--from {table} --column host,threat --allow {allowlist} --from {rules} --keys domain -o json");
     let published = publisher.publish("*.wild.example", &flags).await?;
     ensure!(published.stderr.contains(&format!("{table}: read: 2 entries")), "{published:?}");
-    ensure!(published.stderr.contains("readers of version 0.5 ignore these"), "{published:?}");
+    ensure!(published.stderr.contains("exceptions within entries: 2"), "{published:?}");
     let summary = &published.document()?["summary"];
     let counts = ["read", "freed", "holes"].map(|tally| &summary[tally]["count"]);
     ensure!(counts == [4, 1, 2] && summary["sources"][0]["allowlist"] == true, "{summary}");

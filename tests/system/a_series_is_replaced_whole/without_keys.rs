@@ -1,4 +1,4 @@
-//! Without `--keys`, `series publish` publishes what 0.4 did, and says when that is probably not what the user wants.
+//! Without `--keys`, `series publish` publishes an unhashed list, and says when that is probably not what the user wants.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

@@ -42,13 +42,9 @@ async fn a_refusal_names_the_command_that_raises_its_limit_under_load() -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn limits_stay_until_the_cluster_is_upgraded() -> Result<()> {
-    let cluster = Cluster::of_version(3, 1, Configuration::short_times()).await?;
-    let (control, raise) = (cluster.control(), ["cluster", "limits", "max_workers=5000"]);
-    let refused = control.run(&raise).await?;
-    ensure!(refused.code == 1 && refused.stderr.contains("silhouettectl cluster upgrade"), "{refused:?}");
-    control.run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
-    control.run(&raise).await?.succeeded()?;
+async fn the_limit_on_workers_can_be_raised() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    cluster.control().run(&["cluster", "limits", "max_workers=5000"]).await?.succeeded()?;
     cluster.client()?.start_round("many", &RoundSpec::for_workers(5_000).max_pairs(5_000)).await?;
     cluster.passed();
     Ok(())

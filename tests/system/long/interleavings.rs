@@ -11,7 +11,6 @@ use silhouette_client::{
     lists::{KeyKind, ListBuilder},
 };
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting::eventually};
-use silhouette_proto::LATEST_VERSION;
 use silhouette_tests::system::{
     is_soak, next_seed,
     relay::{Interference, Relay},
@@ -268,8 +267,8 @@ impl Race<'_> {
 }
 
 /// Runs each pair in every order in which the turn changes at most this often while both are waiting.
-async fn try_all(version: u32, is_hashed: bool, pairs: &[[Action; 2]], max_changes: usize) -> Result<()> {
-    let mut cluster = Cluster::of_version(version, 1, Configuration::short_times()).await?;
+async fn try_all(is_hashed: bool, pairs: &[[Action; 2]], max_changes: usize) -> Result<()> {
+    let mut cluster = Cluster::of(1, Configuration::short_times()).await?;
     let client = cluster.client()?;
     for (pair, &actions) in pairs.iter().enumerate() {
         let (mut untried, mut tried) = (vec![Vec::new()], 0);
@@ -298,20 +297,12 @@ const WITH_A_ROLLBACK: [[Action; 2]; 4] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_of_a_hashed_list_tells_the_truth_in_every_race() -> Result<()> {
-    try_all(LATEST_VERSION, true, &WITH_A_ROLLBACK, usize::MAX).await
+    try_all(true, &WITH_A_ROLLBACK, usize::MAX).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_of_an_unhashed_list_tells_the_truth_in_every_race() -> Result<()> {
-    try_all(LATEST_VERSION, false, &WITH_A_ROLLBACK, usize::MAX).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn before_the_upgrade_the_leader_checks_the_same_conditions() -> Result<()> {
-    for is_hashed in [true, false] {
-        try_all(6, is_hashed, &WITH_A_ROLLBACK, if is_soak() { usize::MAX } else { 1 }).await?;
-    }
-    Ok(())
+    try_all(false, &WITH_A_ROLLBACK, usize::MAX).await
 }
 
 /// Two publishers have hundreds of interleavings, so only the soak tries all.
@@ -320,7 +311,7 @@ async fn of_two_publishers_at_least_one_succeeds_and_both_tell_the_truth() -> Re
     // With the same spec they share a round, and otherwise each has its own.
     let pairs = [Action::Publish("two"), Action::PublishForADay("two")].map(|other| [Action::Publish("one"), other]);
     let max_changes = if is_soak() { usize::MAX } else { 1 };
-    let [hashed, unhashed] = [true, false].map(|is_hashed| try_all(LATEST_VERSION, is_hashed, &pairs, max_changes));
+    let [hashed, unhashed] = [true, false].map(|is_hashed| try_all(is_hashed, &pairs, max_changes));
     tokio::try_join!(hashed, unhashed).map(drop)
 }
 
@@ -328,7 +319,6 @@ async fn of_two_publishers_at_least_one_succeeds_and_both_tell_the_truth() -> Re
 async fn an_expiry_or_a_kill_before_any_call_does_no_harm() -> Result<()> {
     let mishaps = [Action::Expiry, Action::KillOfCommand, Action::KillOfNode];
     let pairs = mishaps.map(|mishap| [[Action::Publish("new"), mishap], [Action::Rollback, mishap]]);
-    let [hashed, unhashed] =
-        [true, false].map(|is_hashed| try_all(LATEST_VERSION, is_hashed, pairs.as_flattened(), usize::MAX));
+    let [hashed, unhashed] = [true, false].map(|is_hashed| try_all(is_hashed, pairs.as_flattened(), usize::MAX));
     tokio::try_join!(hashed, unhashed).map(drop)
 }

@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
-    binaries::Version,
     cluster::Cluster,
     configuration::{Configuration, QUICK_ELECTION_TIMEOUT},
     isolation::isolated,
@@ -53,7 +52,7 @@ fn acknowledged_pairs_survive_power_cuts() -> Result<()> {
 async fn acknowledged_pairs_survive_slow_links_and_hanging_disks() -> Result<()> {
     needs!(Need::Linux, Need::Program("cc"));
     let cluster = async || {
-        let cluster = Cluster::with_links_and_syncs(Version::Current, 3, Configuration::quick_elections()).await?;
+        let cluster = Cluster::with_links_and_syncs(3, Configuration::quick_elections()).await?;
         cluster.links()?.delay_all(Duration::from_millis(15));
         Ok(cluster)
     };

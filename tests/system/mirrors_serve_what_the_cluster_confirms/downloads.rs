@@ -16,10 +16,10 @@ use silhouette_harness::{
     waiting::eventually,
     wire::{self, Wire, refused},
 };
-use silhouette_proto::{CLIENT_VERSION_HEADER, v1};
+use silhouette_proto::v1;
 use silhouette_tests::system::{next_seed, places};
 use silhouette_tls::ClientFiles;
-use tonic::{Request, Streaming, metadata::AsciiMetadataValue};
+use tonic::Streaming;
 
 use super::{configuration, endpoint, ready_mirror, request_without_marks, with_mirror_certificate};
 
@@ -46,7 +46,7 @@ async fn open_cluster(configuration: Configuration) -> Result<(Cluster, Certific
     let grant = "grants: [{anyone: true, role: reader, series: [daily]}]";
     certificates.change_access(&cluster.control(), "grants: []", grant).await?;
     let stranger = stranger(&certificates, cluster.node(0))?;
-    eventually("the node has the grant", async || describe(&stranger, None).await).await?;
+    eventually("the node has the grant", async || describe(&stranger).await).await?;
     Ok((cluster, certificates))
 }
 
@@ -56,13 +56,10 @@ fn stranger(certificates: &Certificates, server: &Node) -> Result<Wire> {
     wire::connect_as(&endpoint(server), Some(files))
 }
 
-/// The description of `daily` for a client that sends this version; those of 0.5 send none.
-async fn describe(wire: &Wire, version: Option<&'static str>) -> Result<v1::Shape> {
-    let mut request = Request::new(request_without_marks());
-    if let Some(version) = version {
-        request.metadata_mut().insert(CLIENT_VERSION_HEADER, AsciiMetadataValue::from_static(version));
-    }
-    wire.retrieval.clone().get_shape(request).await?.into_inner().shape.context("the answer holds a shape")
+/// The description of `daily`.
+async fn describe(wire: &Wire) -> Result<v1::Shape> {
+    let response = wire.retrieval.clone().get_shape(request_without_marks()).await?;
+    response.into_inner().shape.context("the answer holds a shape")
 }
 
 fn download_request(shape: &v1::Shape) -> v1::DownloadEncodingRequest {
@@ -75,7 +72,7 @@ async fn stall(certificates: &Certificates, server: &Node) -> Result<Vec<Streami
     let mut downloads = Vec::new();
     for _ in 0..PLACES {
         let mut wire = stranger(certificates, server)?;
-        let request = download_request(&describe(&wire, None).await?);
+        let request = download_request(&describe(&wire).await?);
         downloads.push(wire.retrieval.download_encoding(request).await?.into_inner());
     }
     Ok(downloads)
@@ -106,12 +103,11 @@ async fn stalled_downloads_keep_out_neither_new_readers_nor_known_callers_nor_mi
 
     for (server, stalled) in [(cluster.node(0), at_node), (&mirror, at_mirror)] {
         let mut late = stranger(&certificates, server)?;
-        let shape = describe(&late, Some("0.6.0")).await?;
+        let shape = describe(&late).await?;
         ensure!(shape.downloads() == v1::Downloads::Allowed, "the description changes with the load");
         let refusal = refused(late.retrieval.download_encoding(download_request(&shape)).await)?;
         ensure!(refusal.reason == "TOO_MANY_DOWNLOADS", "{refusal:?}");
         ensure!(refusal.metadata["setting"] == "limits.anonymous_downloads", "{refusal:?}");
-        ensure!(describe(&late, None).await?.downloads() == v1::Downloads::Forbidden, "a client of 0.5 would wait");
 
         let client = || certificates.client(vec![endpoint(server)]);
         check_verdicts(&client().build()?, Mode::Pir).await?;
@@ -120,7 +116,6 @@ async fn stalled_downloads_keep_out_neither_new_readers_nor_known_callers_nor_mi
 
         drop(stalled);
         all_places_are_freed(server).await?;
-        ensure!(describe(&late, None).await?.downloads() == v1::Downloads::Allowed);
     }
     cluster.passed();
     Ok(())

@@ -12,7 +12,6 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use silhouette_client::lists::{KeyKind, List, ListBuilder, SigningKey};
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, node::Node, waiting::eventually};
-use silhouette_proto::v1::{GetCatalogueRequest, mirroring_client::MirroringClient};
 use silhouette_tests::system::{
     next_seed,
     relay::{Interference, Relay},
@@ -74,7 +73,7 @@ async fn a_small_list_does_not_wait_for_a_large_one() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_list_in_parts_is_offered_only_whole_and_never_to_a_released_mirror() -> Result<()> {
+async fn a_list_in_parts_is_offered_only_whole() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     cluster.control().run(&["cluster", "limits", "max_bytes_per_round=65536"]).await?.succeeded()?;
     let round = cluster.client()?.series("daily").publish_hashed(hashed(20_000)?).await?.round;
@@ -88,11 +87,6 @@ async fn a_list_in_parts_is_offered_only_whole_and_never_to_a_released_mirror() 
     ensure!(mirror.metric("silhouette_mirror_rounds_held").await? < 2.0, "parts count as lists");
     let daily = client_of(&mirror)?.series("daily");
     ensure!(daily.get("key-7").await?.is_some() && daily.get("absent").await?.is_none());
-
-    let released = GetCatalogueRequest { rounds: vec!["daily/#".to_owned()], ..Default::default() };
-    let listed =
-        MirroringClient::new(cluster.node(0).wire()?.channel).get_catalogue(released).await?.into_inner().rounds;
-    ensure!(listed.len() == round.parts.len() + 1 && listed.iter().all(|entry| entry.for_nodes_only), "{listed:?}");
     cluster.passed();
     Ok(())
 }

@@ -9,10 +9,10 @@ use silhouette_client::{
     lists::{KeyKind, ListBuilder, SigningKey},
 };
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, node::Node, waiting::eventually};
-use silhouette_proto::v1::{GetCatalogueRequest, mirroring_client::MirroringClient};
+use silhouette_proto::v1::mirroring_client::MirroringClient;
 use silhouette_tests::system::{next_seed, search::files};
 
-use super::{client_of, configuration, endpoint, ready_mirror};
+use super::{catalogue_of, client_of, configuration, endpoint, ready_mirror};
 
 /// A list's number, the day that is its value, and whether it is marked as possibly old.
 type Reading = (u64, u8, bool);
@@ -57,7 +57,7 @@ async fn create(cluster: &mut Cluster, id: &str) -> Result<String> {
     cluster.control().run(&["cluster", "create", "--cluster-id", id]).await?.succeeded()?;
     cluster.all_ready().await?;
     let mut mirroring = MirroringClient::new(cluster.node(0).wire()?.channel);
-    Ok(mirroring.get_catalogue(GetCatalogueRequest::default()).await?.into_inner().revocations_version)
+    Ok(mirroring.get_catalogue(catalogue_of("*")).await?.into_inner().revocations_version)
 }
 
 mod long {

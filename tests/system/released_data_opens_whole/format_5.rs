@@ -9,13 +9,10 @@ use silhouette_client::{
     Client, Mode, Series,
     lists::{KeyKind, ListBuilder, SigningKey},
 };
-use silhouette_harness::{needs, waiting::eventually};
-use silhouette_proto::LATEST_VERSION;
+use silhouette_harness::needs;
 use silhouette_tests::system::next_seed;
 
 use super::{NAMED_WORKERS, Opened, UNPACKER, text_pairs};
-
-const ARCHIVE: &str = "format-5.tar.xz";
 
 /// The spare list of its series, and the only list with the second signer.
 const SPARE: &str = "signed-domain/2";
@@ -134,29 +131,17 @@ impl Opened {
         let drawn = drawn.map(|(key, values)| (key.into(), values.map(i16::to_le_bytes).concat()));
         self.has_values("half/degrees", &drawn.to_vec()).await
     }
-
-    async fn opens_whole_and_continues(self, cluster_version: u32) -> Result<()> {
-        self.is_whole().await?;
-        self.continues_its_series().await?;
-        self.continues_its_open_rounds().await?;
-        assert_eq!(self.cluster.node(0).wire()?.configuration().await?.version, cluster_version);
-        self.passed().await
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lists_rounds_and_graph_runs_open_and_continue_before_the_upgrade() -> Result<()> {
+async fn lists_rounds_and_graph_runs_open_and_continue_also_after_a_kill() -> Result<()> {
     needs!(UNPACKER);
-    Opened::from_archive(ARCHIVE).await?.opens_whole_and_continues(6).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn lists_rounds_and_graph_runs_open_and_continue_after_the_upgrade_and_a_kill() -> Result<()> {
-    needs!(UNPACKER);
-    let mut opened = Opened::from_archive(ARCHIVE).await?;
-    let administration = opened.cluster.client()?.cluster();
-    eventually("the cluster is upgraded", async || Ok(administration.upgrade().await?)).await?;
+    let mut opened = Opened::from_archive("format-5.tar.xz").await?;
+    opened.is_whole().await?;
     opened.cluster.restart_all().await?;
     opened.cluster.settled().await?;
-    opened.opens_whole_and_continues(LATEST_VERSION).await
+    opened.is_whole().await.context("after a kill")?;
+    opened.continues_its_series().await?;
+    opened.continues_its_open_rounds().await?;
+    opened.passed().await
 }

@@ -5,9 +5,10 @@ use std::{collections::BTreeMap, fs};
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Mode, Series};
 use silhouette_harness::{binaries::binary, command::output, control::Outcome, needs};
-use silhouette_proto::v1::{self, mirroring_client::MirroringClient};
+use silhouette_proto::v1::mirroring_client::MirroringClient;
 
 use super::{Opened, UNPACKER, text_pairs};
+use crate::mirrors_serve_what_the_cluster_confirms::catalogue_of;
 
 /// For each list in service, keys as a reader may type them, each with the entry that matches.
 type Verdicts = BTreeMap<String, BTreeMap<String, Option<String>>>;
@@ -49,9 +50,7 @@ async fn serves_every_list(opened: &Opened) -> Result<()> {
 async fn keeps_its_founding_and_its_revocation(opened: &Opened) -> Result<()> {
     let founding = fs::read_to_string(opened.files.join("founding.txt"))?;
     for node in opened.cluster.nodes() {
-        let request =
-            v1::GetCatalogueRequest { rounds: vec!["*".into()], accepts_founding: true, ..Default::default() };
-        let catalogue = MirroringClient::new(node.wire()?.channel).get_catalogue(request).await?.into_inner();
+        let catalogue = MirroringClient::new(node.wire()?.channel).get_catalogue(catalogue_of("*")).await?.into_inner();
         assert_eq!(catalogue.founding, founding.trim());
     }
     let is_new = opened.cluster.client()?.cluster().revoke(&["0123456789abcdef".to_owned()]).await?;

@@ -36,7 +36,6 @@ async fn lists_open_with_the_sizes_of_their_sources_and_allowlists() -> Result<(
     let opened = Opened::from_archive(ARCHIVE).await?;
     // This includes the fingerprints that were raised to ten bytes, and the signature's end.
     opened.has_the_listed_rounds().await?;
-    assert_eq!(opened.cluster.node(0).wire()?.configuration().await?.version, 7);
     gives_the_verdicts(&opened, 2).await?;
 
     for source in ["ads.txt", "malware.txt"] {

@@ -4,8 +4,8 @@ use std::fs;
 
 use anyhow::Result;
 use futures::future::try_join_all;
-use silhouette_harness::needs;
-use silhouette_proto::AHEAD_OF_LEADER;
+use silhouette_harness::{configuration::Configuration, needs};
+use silhouette_proto::v1::CheckReason;
 
 use super::{NAMED_WORKERS, Opened, UNPACKER, format_7::has_charges};
 
@@ -31,13 +31,11 @@ async fn a_graph_run_with_a_ceiling_gives_its_results_again_without_a_new_charge
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_was_ahead_of_its_leader_opens_and_stays_stopped() -> Result<()> {
     needs!(UNPACKER);
-    let mut opened = Opened::from_archive(ARCHIVE).await?;
-    (0..3).try_for_each(|index| opened.cluster.node_mut(index).kill())?;
+    let mut opened = Opened::unpack(ARCHIVE, Configuration::short_times()).await?;
+    opened.replace_data(2, "ahead")?;
     let node = opened.cluster.node_mut(2);
-    fs::remove_dir_all(node.data())?;
-    fs::rename(opened.files.join("ahead"), node.data())?;
     node.start().await?;
-    node.unready_because(AHEAD_OF_LEADER).await?;
+    node.unready_for(CheckReason::AheadOfLeader).await?;
     opened.cluster.passed();
     Ok(())
 }

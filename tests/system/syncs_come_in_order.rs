@@ -38,7 +38,7 @@ async fn every_write_is_synced_before_anything_relies_on_it() -> Result<()> {
     let output = trace_first_node(&mut cluster);
     cluster.start_all().await?;
     cluster.form().await?;
-    let uid = live_through_a_round(&mut cluster).await?;
+    live_through_a_round(&mut cluster).await?;
 
     let data = cluster.node(0).data().to_owned();
     let trace = eventually("the trace is complete", async || {
@@ -97,8 +97,8 @@ fn trace_first_node(cluster: &mut Cluster) -> PathBuf {
     output
 }
 
-/// Takes a round from its start to its deletion, with the first node as a follower. Returns its uid.
-async fn live_through_a_round(cluster: &mut Cluster) -> Result<String> {
+/// Takes a round from its start to its deletion, with the first node as a follower.
+async fn live_through_a_round(cluster: &mut Cluster) -> Result<()> {
     if cluster.leader().await? == 0 {
         cluster.control().run(&["cluster", "transfer-leader"]).await?.succeeded()?;
     }
@@ -124,7 +124,7 @@ async fn live_through_a_round(cluster: &mut Cluster) -> Result<String> {
     client.wait(uid).timeout(TIME_LIMIT).await?;
     wire.destroyed_by(&uid.to_string(), &live_members(cluster).await?).await?;
     client.delete_round(uid).await?;
-    Ok(uid.to_string())
+    Ok(())
 }
 
 /// The identity and the files of encodings are written under another name, and then renamed.

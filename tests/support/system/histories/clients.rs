@@ -108,12 +108,17 @@ impl Clients {
 
     /// Makes a call, records it, and returns the last thing that it has shown of the round.
     pub(super) async fn call(&self, node: usize, round: usize, request: Request) -> Option<View> {
-        self.shared.call(node, round, request, self.shared.usual_spec(round)).await
+        self.shared.call(node, round, request, usual_spec(round)).await
     }
 
     pub(super) fn into_events(self) -> Vec<Event> {
         std::mem::take(&mut *self.shared.events.lock())
     }
+}
+
+/// Every other round is plain.
+fn usual_spec(round: usize) -> Spec {
+    Spec { max_pairs: 2, plain: round % 2 == 1 }
 }
 
 impl Shared {
@@ -137,13 +142,8 @@ impl Shared {
         uids.len() - 1
     }
 
-    /// Every other round is plain.
-    fn usual_spec(&self, round: usize) -> Spec {
-        Spec { max_pairs: 2, plain: round % 2 == 1 }
-    }
-
     fn spawn(self: &Arc<Self>, node: usize, round: usize, request: Request) {
-        let (shared, mut spec) = (Arc::clone(self), self.usual_spec(round));
+        let (shared, mut spec) = (Arc::clone(self), usual_spec(round));
         // One start in five differs, in one option or the other.
         match self.random.lock().u8(..10) {
             0 => spec.max_pairs += 1,

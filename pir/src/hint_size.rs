@@ -25,8 +25,8 @@ impl HintSize {
     }
 
     /// Number of zero bytes after the words of a hint. The length of a full hint is always even, and this makes that of
-    /// a small hint odd. Clients of version 0.3 notice a small hint only by its length, which would otherwise be that of
-    /// the full hint if the matrix has a single column.
+    /// a small hint odd. Otherwise both would have the same length if the matrix has a single column. The digests of stored
+    /// hints cover the padding.
     pub(crate) const fn padding_bytes(self) -> usize {
         match self {
             Self::Full => 0,

@@ -3,7 +3,7 @@
 //! [`v1`] holds the messages, clients and servers of `silhouette/v1/*.proto`. [`content_digest()`] implements the one
 //! rule of the protocol that a message cannot express: how to digest a publication independently of the order of its
 //! pairs. [`Reason`] says why a call failed. [`connect_error`] and [`is_outcome_unknown`] tell whether a failed call
-//! may have been carried out. [`Feature`] says what each cluster version brings.
+//! may have been carried out.
 //!
 //! Clients, servers and all that concerns failed calls need the default feature `grpc`.
 
@@ -33,7 +33,7 @@ pub use plain::{MalformedPlainEncoding, PLAIN_SALT_BYTES, PlainPairs, encode_pla
 #[cfg(feature = "grpc")]
 pub use reason::{ERROR_DOMAIN, Reason};
 pub use series::{MAX_LIST_PARTS, MAX_MANIFEST_BYTES, SERIES_WORKER, series_of};
-pub use version::{FIRST_VERSION, Feature, LATEST_VERSION};
+pub use version::{LATEST_VERSION, MINIMUM_VERSION};
 
 /// Messages, clients and servers of the package `silhouette.v1`.
 #[expect(clippy::pedantic, reason = "generated code; the .proto files hold the documentation")]
@@ -45,17 +45,11 @@ pub mod v1 {
 /// The header with which a mirror marks its descriptions of rounds and its answers to queries.
 pub const MIRROR_HEADER: &str = "silhouette-mirror";
 
-/// The words in a node's failing check `disk` which say that its member has committed entries that its leader does not have.
-pub const AHEAD_OF_LEADER: &str = "is ahead of its leader";
-
-/// The words in that check which say that the node's data directory is a copy, whose original runs at another address.
-pub const COPY_OF_RUNNING_MEMBER: &str = "is a copy of a running member";
-
 /// How the id of a cluster begins if a recovery has founded it.
 pub const RECOVERED_CLUSTER_PREFIX: &str = "recovered-";
 
 /// The encoded `google.protobuf.FileDescriptorSet` of [`v1`], for server reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/silhouette.bin"));
 
-/// The metadata in which a client names its release, such as `0.6.0`, for the audit log.
+/// The metadata in which a client names its release, such as `1.2.3`, for the audit log.
 pub const CLIENT_VERSION_HEADER: &str = "silhouette-client-version";

@@ -81,9 +81,9 @@ reasons! {
         TooManyQueries = "TOO_MANY_QUERIES", ResourceExhausted;
         /// The round's spec does not allow downloads.
         DownloadsForbidden = "DOWNLOADS_FORBIDDEN", FailedPrecondition;
-        /// The round is plain, so it has no hint and answers no queries. Clients of version 0.4 or later download it.
+        /// The round is plain, so it has no hint and answers no queries. Download it instead.
         RoundPlain = "ROUND_PLAIN", FailedPrecondition;
-        /// The round has a format that the client's release cannot read.
+        /// The release of the client, mirror or peer is too old for this round or this call.
         ClientTooOld = "CLIENT_TOO_OLD", FailedPrecondition;
         /// A series cannot hold both hashed and unhashed lists. Delete the series, or choose another name.
         SeriesMixed = "SERIES_MIXED", FailedPrecondition;
@@ -135,6 +135,9 @@ reasons! {
         WorkerNotExpected = "WORKER_NOT_EXPECTED", FailedPrecondition;
         /// The cluster has not reached its initial size yet.
         ClusterForming = "CLUSTER_FORMING", Unavailable;
+        /// The cluster's data is from an earlier release, and the leader has yet to raise its version. Start, update or
+        /// replace the members in `memberIds`, which hold that up.
+        UpgradePending = "UPGRADE_PENDING", Unavailable;
         /// This node is not the leader; `leader` is.
         NotLeader = "NOT_LEADER", Unavailable;
         /// The leader is unknown or unreachable; an election may be in progress.

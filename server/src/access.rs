@@ -35,7 +35,7 @@ use futures::{FutureExt as _, future::BoxFuture};
 use http::{HeaderMap, header::AUTHORIZATION};
 use parking_lot::{Mutex, RwLock};
 pub(crate) use principal::{DOWNLOAD_METHOD, FORWARDED, LOOKUP_METHODS};
-use principal::{PRINCIPAL, Principal, RIGHTS, is_public};
+use principal::{PRINCIPAL, Principal, is_public};
 pub(crate) use rules::Protection;
 use rules::{Presented, RemoteCertificate, Replicated, Rules, Standing};
 use silhouette_proto::v1;
@@ -258,8 +258,7 @@ impl Access {
     pub(crate) fn strip_node_headers(&self, protection: &Protection, headers: &mut HeaderMap) {
         let Some(rules) = self.rules().filter(|rules| !rules.is_node(protection)) else { return };
         headers.remove(PRINCIPAL);
-        headers.remove(RIGHTS);
-        // Nodes of Silhouette 0.1 forward calls in plaintext, without the caller's rights.
+        // While a cluster switches to TLS, nodes that have no certificate yet forward calls in plaintext.
         if matches!(protection, Protection::Tls(_)) || !rules.files.policy.accepts_plaintext() {
             headers.remove(FORWARDED);
         }

@@ -20,7 +20,6 @@ use bytes::Bytes;
 use futures::{FutureExt as _, future::BoxFuture};
 use http::{HeaderMap, Request, Response, header};
 use http_body::{Body, Frame, SizeHint};
-use silhouette_proto::CLIENT_VERSION_HEADER;
 use tokio::{task::coop::unconstrained, time::timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status, body::Body as RequestBody};
@@ -106,15 +105,6 @@ impl CallLayer {
             && (self.is_for_browsers || self.access.admits_anyone())
     }
 
-    /// Whether a caller without credentials must not be offered a download, since no place is free. Programs of 0.5, which
-    /// send no version, would wait for one until their time is up, although queries are answered.
-    fn must_query<B>(&self, limits: &CallLimits, request: &Request<B>) -> bool {
-        !self.is_for_browsers
-            && !request.headers().contains_key(CLIENT_VERSION_HEADER)
-            && request.uri().path() != DOWNLOAD_METHOD
-            && !limits.has_room_for_anonymous_download(request)
-    }
-
     /// The name of the method at `path`. Callers cannot write text of their choice into the audit log.
     fn action<'a>(&self, path: &'a str) -> &'a str {
         path.rsplit('/').next().filter(|_| self.metrics.calls().knows(path)).unwrap_or("UnknownMethod")
@@ -154,8 +144,7 @@ impl CallLayer {
         let authorised = self.access.authorise(&protection, address, path, request.headers(), facts);
         let (caller, cut_off) = authorised.map_err(|error| self.explain(error, request.headers()))?;
         let caller = if self.is_for_browsers { self.access.limit_browser(caller) } else { caller };
-        let must_query = is_anonymous && self.must_query(&clients.limits, request);
-        let caller = if must_query { caller } else { self.access.allow_public_downloads(caller) };
+        let caller = self.access.allow_public_downloads(caller);
         audited.check_backlog()?;
         if clients.is_mirror && !is_lookup && path.starts_with(OWN_SERVICES) {
             return Err(ApiError::Mirror);
@@ -167,10 +156,10 @@ impl CallLayer {
         Ok(transfer.map(|transfer| Arrival { clients: Arc::clone(clients), transfer, is_anonymous, time_limit }))
     }
 
-    /// Browsers and tokens are newer than TLS, so such a call in plaintext does not come from an old client.
+    /// Browsers and callers with a token mean to use TLS. If their call arrives in plaintext, a proxy has ended it.
     fn explain(&self, error: ApiError, headers: &HeaderMap) -> ApiError {
-        let is_recent = self.is_for_browsers || headers.contains_key(header::AUTHORIZATION);
-        if error == ApiError::TlsRequired && is_recent { ApiError::TlsEndedEarly } else { error }
+        let expects_tls = self.is_for_browsers || headers.contains_key(header::AUTHORIZATION);
+        if error == ApiError::TlsRequired && expects_tls { ApiError::TlsEndedEarly } else { error }
     }
 
     fn admit_peer<B>(&self, request: &Request<B>, call: &mut Call) -> Result<(), ApiError> {

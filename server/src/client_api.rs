@@ -18,6 +18,7 @@ mod wire;
 use std::io;
 
 pub use cluster::ClusterService;
+pub(crate) use cluster::upgrade;
 use http::Response;
 use mirroring::MirroringService;
 pub use retrieval::RetrievalService;

@@ -17,16 +17,15 @@
 //! - A file, its key and the state that names its round are on disk before the state lists this member as a holder. It is
 //!   removed once no round needs it.
 //! - A Ready round that no member holds, or that a majority has yet to store, is encoded again if it is lost here.
-//! - Once the cluster's version allows it, files are encrypted with a key per round, which is destroyed when the round
-//!   ends.
+//! - Files are encrypted with a key per round, which is destroyed when the round ends.
 
 mod attention;
 mod damage;
 mod encoder;
-mod encryption;
 mod fetcher;
 mod files;
 mod held;
+mod migration;
 mod recipe;
 mod reconciler;
 mod rehash;
@@ -94,9 +93,6 @@ impl Encodings {
     /// runtime.
     pub fn start(consensus: Consensus, settings: EncodingSettings) -> Result<Self, StorageError> {
         let files = open_files(consensus.store())?;
-        if encryption::allows_encryption(&consensus.state()) {
-            files.start_encrypting();
-        }
         let (registry, part_bytes) = (Arc::new(EncodingRegistry::default()), settings.part_bytes.max(1));
         let damages = Arc::new(DamageTracker::new(Arc::clone(&settings.observe_damage)));
         let (files, held, found) = (Arc::new(files), Arc::clone(&registry), Arc::clone(&damages));
@@ -108,10 +104,7 @@ impl Encodings {
 
     /// Removes the encoding files after this member was removed from the cluster and has stopped.
     pub(crate) fn remove_files(store: &Store) -> Result<(), StorageError> {
-        let files = open_files(store)?;
-        // Files in plaintext are overwritten.
-        files.start_encrypting();
-        files.retain(&BTreeSet::new(), &BTreeSet::new())
+        open_files(store)?.retain(&BTreeSet::new(), &BTreeSet::new())
     }
 
     /// Returns a Ready round if this member holds its agreed encoding.

@@ -109,14 +109,11 @@ pub enum ApiError {
     #[error("round {id} does not allow downloads; use private queries")]
     DownloadsForbidden { id: RoundId },
     /// The round has no hint and answers no queries.
-    #[error(
-        "round {id} is plain, so it can only be downloaded; if this client is older than Silhouette 0.4, update it"
-    )]
+    #[error("round {id} is plain, so it can only be downloaded")]
     RoundPlain { id: RoundId },
     /// The caller would take the buckets of a hashed list for its pairs, and find no key.
     #[error(
-        "round {id} belongs to a hashed list; if this client is older than Silhouette 0.5, update it, and otherwise call \
-         GetShape with accepts_hashed"
+        "round {id} belongs to a hashed list; update this client or, if it is your own, call GetShape with accepts_hashed"
     )]
     HashedNotAccepted { id: RoundId },
     /// A download would begin past the end.
@@ -194,6 +191,15 @@ pub enum ApiError {
         /// The voters whose disks are nearly full.
         members: Vec<MemberId>,
     },
+    /// The leader has yet to raise the version of a cluster that an earlier release created.
+    #[error("the cluster accepts no writes until its leader has raised its version; {}", upgrade_advice(members))]
+    UpgradePending {
+        /// The members that hold that up.
+        members: Vec<MemberId>,
+    },
+    /// A mirror or a peer runs a release whose calls this node cannot answer safely.
+    #[error("the {program} that made this call runs a release that is too old for this node; update it")]
+    ProgramTooOld { program: &'static str },
     /// The node's data differs from what its cluster agreed on.
     #[error(
         "this node is fenced because its pairs differ from those of its cluster; use another one, and replace it with \
@@ -201,7 +207,7 @@ pub enum ApiError {
     )]
     Fenced { member: MemberId },
     /// The call was made in plaintext.
-    #[error("this node speaks TLS only; connect with TLS, as silhouettectl 0.2 or newer does with --cacert FILE")]
+    #[error("this node speaks TLS only; connect with TLS, as silhouettectl does with --cacert FILE")]
     TlsRequired,
     /// A call of a browser, or with a token, arrived in plaintext.
     #[error(
@@ -396,6 +402,16 @@ impl std::fmt::Display for RoundName {
             Self::Uid(uid) => uid.fmt(f),
         }
     }
+}
+
+fn upgrade_advice(blockers: &[MemberId]) -> String {
+    if blockers.is_empty() {
+        return "try again in a moment".to_owned();
+    }
+    format!(
+        "start, update or replace these members, which do not answer or run an old release: {}",
+        list(blockers, ", ")
+    )
 }
 
 #[cfg(test)]

@@ -276,7 +276,7 @@ mod tests {
     }
 
     fn verdict(ready: bool) -> Verdict {
-        let check = |name, ok, message: &str| Check { name, ok, message: message.to_owned() };
+        let check = |name, ok, message: &str| Check::new(name, ok, || message.to_owned());
         let leader = check(CheckName::Leader, ready, if ready { "" } else { "has not heard from a leader for 4.0 s" });
         let note = (!ready).then(|| "all checks must pass for another 2.0 s".to_owned());
         Verdict { ready, checks: vec![check(CheckName::Voter, true, ""), leader], note }

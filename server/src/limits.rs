@@ -163,11 +163,6 @@ impl CallLimits {
         Ok(())
     }
 
-    /// Whether the sender of this request could now start a download without credentials.
-    pub(crate) fn has_room_for_anonymous_download<B>(&self, request: &Request<B>) -> bool {
-        self.anonymous_downloads.has_room_for(address_of(request))
-    }
-
     fn acquire(&self, path: &str, headers: &HeaderMap, client: Option<&Client>) -> Result<Permits, ApiError> {
         let (class, mut permits) = (Class::of(path), Permits::default());
         if headers.contains_key(FORWARDED) && class.is_forwarded(path) {

@@ -41,7 +41,7 @@ use tokio::{
     sync::{Notify, watch},
     time::{sleep, timeout},
 };
-use upstream::{Upstream, UpstreamError};
+use upstream::{NODE_TOO_OLD, Upstream, UpstreamError};
 
 use crate::{
     access::{Access, Caller},
@@ -144,8 +144,7 @@ impl Mirror {
         let listed: Result<Vec<_>, _> =
             response.rounds.iter().map(|entry| Listed::from_wire(entry, |id| access.is_public(id))).collect();
         let listed = listed.map_err(|error| upstream.reject(error))?;
-        let founding = Founding::from_wire(&response.founding)
-            .or_else(|| Founding::from_revocations_version(&response.revocations_version));
+        let founding = Founding::from_wire(&response.founding).ok_or_else(|| upstream.reject(NODE_TOO_OLD))?;
         if response.revocations_version != request.revocations_version {
             access.enforce(response.revocations.iter());
             request.revocations_version = response.revocations_version;
@@ -155,7 +154,7 @@ impl Mirror {
             for problem in response.refusals.iter().filter(|refusal| !catalogue.refusals.contains(refusal)) {
                 tracing::warn!(problem, "the nodes refuse some of the mirror's rounds");
             }
-            if founding.is_some_and(|founding| catalogue.note_founding(founding)) {
+            if catalogue.note_founding(founding) {
                 tracing::warn!(
                     "the cluster was rebuilt; public lists are marked as possibly old until they are published again"
                 );

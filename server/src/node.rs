@@ -34,7 +34,7 @@ use crate::{
     mirror::Mirror,
     peer_api::RaftService,
     readiness::{Confirmation, Liveness, Verdict},
-    storage::Store,
+    storage::{Fault, Store},
     telemetry::{Figures, Metrics},
 };
 
@@ -54,8 +54,10 @@ struct Shared {
     lifecycle: RwLock<Lifecycle>,
     /// The member's tasks. The lock is held during each lifecycle change, so that changes do not overlap.
     tasks: Mutex<JoinSet<()>>,
+    /// Held shared by membership changes, and exclusively while the cluster's version is raised.
+    membership: tokio::sync::RwLock<()>,
     verdict: RwLock<Verdict>,
-    disk_fault: RwLock<Option<String>>,
+    disk_fault: RwLock<Option<Fault>>,
     confirmation: RwLock<Option<Confirmation>>,
     draining: AtomicBool,
     leaving: CancellationToken,
@@ -77,6 +79,7 @@ impl NodeHandle {
                 peers: RaftService::new(),
                 lifecycle: RwLock::new(mirror.map_or(Lifecycle::Starting, Lifecycle::Mirror)),
                 tasks: Mutex::default(),
+                membership: tokio::sync::RwLock::default(),
                 verdict: RwLock::new(Verdict::unknown()),
                 disk_fault: RwLock::new(None),
                 confirmation: RwLock::new(None),
@@ -222,6 +225,11 @@ impl NodeHandle {
         &self.shared.tasks
     }
 
+    /// Keeps membership changes and a raise of the cluster's version apart.
+    pub(crate) fn membership(&self) -> &tokio::sync::RwLock<()> {
+        &self.shared.membership
+    }
+
     /// The service that receives messages from other members.
     pub(crate) fn peers(&self) -> &RaftService {
         &self.shared.peers
@@ -232,11 +240,11 @@ impl NodeHandle {
     }
 
     /// Why the last test write to the disk failed.
-    pub(crate) fn disk_fault(&self) -> Option<String> {
+    pub(crate) fn disk_fault(&self) -> Option<Fault> {
         self.shared.disk_fault.read().clone()
     }
 
-    pub(crate) fn set_disk_fault(&self, fault: Option<String>) {
+    pub(crate) fn set_disk_fault(&self, fault: Option<Fault>) {
         *self.shared.disk_fault.write() = fault;
     }
 
@@ -303,6 +311,7 @@ mod tests {
         config::Arguments,
         error::Reason,
         ids::{ClusterId, InstanceId},
+        state::LATEST_VERSION,
     };
 
     fn node(directory: &std::path::Path) -> NodeHandle {
@@ -350,7 +359,7 @@ mod tests {
         let ours = store.identity().instance();
         node.enter(Lifecycle::Uninitialised(Arc::clone(&store)));
         let cluster: ClusterId = "c".parse().expect("an id");
-        let refused = node.bootstrap(cluster, 3, 1, Some(InstanceId([9; 16]))).await;
+        let refused = node.bootstrap(cluster, 3, LATEST_VERSION, Some(InstanceId([9; 16]))).await;
         assert_eq!(refused, Err(ApiError::WrongInstance { ours }));
         assert!(!store.is_member());
     }

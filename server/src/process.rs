@@ -8,7 +8,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 const UNKNOWN_MEMORY_BYTES: u64 = 1 << 30;
 
 /// A variable with the container's memory limit in bytes, for runtimes that hide the cgroup. The operator sets it. It is
-/// no configuration key, which earlier releases would refuse.
+/// no configuration key.
 const MEMORY_LIMIT_VARIABLE: &str = "SILHOUETTE_MEMORY_LIMIT_BYTES";
 
 /// The resources that this process may use.
@@ -67,7 +67,7 @@ pub fn forbid_core_dumps() -> io::Result<()> {
 
 #[cfg(not(target_os = "macos"))]
 mod system {
-    pub(super) use silhouette_text::system_memory as memory_bytes;
+    pub(super) use silhouette_memory::system_memory as memory_bytes;
 
     pub(super) fn max_open_files(hard_limit: u64) -> u64 {
         hard_limit

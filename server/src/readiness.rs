@@ -17,10 +17,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use silhouette_proto::v1::CheckReason;
+
 use crate::{
     config::ReadinessSection,
     ids::{LogIndex, RoundId, RoundUid},
     state::State,
+    storage::Fault,
 };
 
 /// A node's status in its cluster, as far as readiness is concerned.
@@ -80,7 +83,7 @@ pub struct Observation {
     /// Why the node cannot load a round whose files it has, if it cannot.
     pub load_obstacle: Option<String>,
     /// Why the disk is not writable, if it is not.
-    pub disk_fault: Option<String>,
+    pub disk_fault: Option<Fault>,
     /// Why the member is fenced, if it is.
     pub fence: Option<String>,
     /// Whether the node is shutting down.
@@ -144,8 +147,9 @@ impl Readiness {
                 observation.membership.sentence().to_owned()
             }),
             Check::new(CheckName::Disk, observation.disk_fault.is_none(), || {
-                observation.disk_fault.clone().unwrap_or_default()
-            }),
+                observation.disk_fault.as_ref().map(Fault::to_string).unwrap_or_default()
+            })
+            .with_reason(observation.disk_fault.as_ref().map(Fault::reason)),
             Check::new(CheckName::Fenced, observation.fence.is_none(), || {
                 observation.fence.clone().unwrap_or_default()
             }),
@@ -189,6 +193,7 @@ impl Readiness {
             let cause = observation.load_obstacle.as_ref().map(|cause| format!(": {cause}")).unwrap_or_default();
             format!("does not have the encodings of {} of {} rounds{cause}", missing.len(), observation.rounds.len())
         })
+        .with_reason(observation.load_obstacle.as_ref().map(|_| CheckReason::FilesUnreadable))
     }
 }
 
@@ -297,11 +302,17 @@ pub struct Check {
     pub ok: bool,
     /// Why the check failed; empty if it passed.
     pub message: String,
+    /// The same for programs, if the failure calls for a particular remedy.
+    pub reason: CheckReason,
 }
 
 impl Check {
     pub(crate) fn new(name: CheckName, ok: bool, message: impl FnOnce() -> String) -> Self {
-        Self { name, ok, message: if ok { String::new() } else { message() } }
+        Self { name, ok, message: if ok { String::new() } else { message() }, reason: CheckReason::Unspecified }
+    }
+
+    fn with_reason(self, reason: Option<CheckReason>) -> Self {
+        Self { reason: reason.filter(|_| !self.ok).unwrap_or_default(), ..self }
     }
 }
 
@@ -318,7 +329,7 @@ pub struct Verdict {
 impl Verdict {
     /// For a node that has not run its checks yet.
     pub fn unknown() -> Self {
-        let starting = Check { name: CheckName::Voter, ok: false, message: "the node is starting".to_owned() };
+        let starting = Check::new(CheckName::Voter, false, || "the node is starting".to_owned());
         Self { ready: false, checks: vec![starting], note: None }
     }
 }

@@ -26,6 +26,7 @@ mod limits;
 mod lists;
 mod lookup;
 mod member;
+mod migration;
 mod outcome;
 mod publication;
 mod restore;
@@ -48,6 +49,7 @@ pub use limits::Limits;
 pub(crate) use limits::{MAX_CHUNK_BYTES, MAX_MS};
 use lookup::Lookup;
 pub use member::{Configuration, MemberRecord, MemberState, RaftConfiguration};
+use migration::FIRST_VERSION;
 pub(crate) use outcome::MemorySize;
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
 pub use publication::{ChunkKey, CommittedUpload, Publication, StagedUpload, check_pairs};
@@ -57,7 +59,7 @@ pub use round::{
     AgreedEncoding, EncodingProgress, EndCause, Phase, PhaseName, Round, RoundRecord, RoundSecret, Sealing, Storage,
 };
 use serde::{Deserialize, Serialize};
-pub use silhouette_proto::{FIRST_VERSION, Feature, LATEST_VERSION};
+pub use silhouette_proto::LATEST_VERSION;
 pub use snapshot::Snapshot;
 pub use spec::{AbsentKeys, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec, ValueType};
 use tombstone::Tombstones;
@@ -89,7 +91,7 @@ pub struct ClusterRecord {
     members: BTreeMap<MemberId, MemberRecord>,
     configuration: Configuration,
     rounds_started: u64,
-    #[serde(default = "member::first_version", skip_serializing_if = "member::is_first_version")]
+    #[serde(default = "migration::first_version", skip_serializing_if = "migration::is_first_version")]
     version: u32,
     /// The current limits, if they were ever changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

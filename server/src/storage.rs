@@ -8,7 +8,6 @@
 //!   fence.json      why the member no longer serves requests, if it is fenced
 //!   recovery.json   the id of the new cluster, while a recovery is under way
 //!   keys/slots      for each round a key of its pairs, destroyed by Shred, and one of its encoding, destroyed at its end
-//!   keys/<uid>, keys/<uid>.encoding   the same, for keys that were made before cluster version 5
 //!   db/             RocksDB: column families log, raft, rounds, chunks
 //!   log.watermark   how far the log is synced, to detect writes that the disk has lost
 //! ```
@@ -25,6 +24,7 @@ mod chunks;
 mod database;
 mod disk_space;
 mod error;
+mod fault;
 pub mod fence;
 mod files;
 mod held_directory;
@@ -34,6 +34,7 @@ mod journal;
 mod key_slots;
 mod keys;
 mod log;
+mod migration;
 mod payloads;
 mod record;
 mod recovery;
@@ -46,7 +47,8 @@ use database::{Database, Family};
 pub use disk_space::DiskSpace;
 pub(crate) use disk_space::check_room;
 pub use error::StorageError;
-pub(crate) use error::{is_obstacle, may_pass};
+pub(crate) use error::is_obstacle;
+pub use fault::{Fault, FaultCause};
 pub(crate) use files::{ensure_subdirectory, forget_cached, make_private, sync_directory};
 pub(crate) use held_directory::HeldDirectory;
 pub use identity::Identity;
@@ -107,4 +109,4 @@ fn status(database: &Database, family: Family) -> DatabaseStatus {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -12,10 +12,7 @@ use std::{
     error::Error as _,
     io,
     iter::successors,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -43,7 +40,7 @@ use tonic_types::StatusExt as _;
 use crate::{
     error::{ApiError, Reason},
     ids::{ClusterId, InstanceId, MemberId},
-    state::{Command, FIRST_VERSION},
+    state::Command,
 };
 
 /// Maximum size of a message from a peer, in bytes: a batch of Raft messages, or one entry larger than a batch, with
@@ -81,14 +78,8 @@ const COPY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of peers that are learnt from their own messages: far more than ever vote or learn at the same time.
 const MAX_PEERS: usize = 64;
 
-/// What the replicated state says about the other members.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Roster {
-    /// The address and the data directory of each.
-    pub(crate) peers: BTreeMap<MemberId, (String, InstanceId)>,
-    /// Whether all members run a release that sends instance ids.
-    pub(crate) requires_instances: bool,
-}
+/// The address and the data directory of each other member, according to the replicated state.
+pub(crate) type Roster = BTreeMap<MemberId, (String, InstanceId)>;
 
 /// The connections of a member to its peers. Cheap to clone.
 #[derive(Clone)]
@@ -106,7 +97,6 @@ struct Shared {
     runtime: Handle,
     observer: Arc<Observer>,
     peers: Mutex<BTreeMap<MemberId, Peer>>,
-    requires_instances: AtomicBool,
     /// Members that have reported that their disks are nearly full.
     full_disks: Mutex<BTreeSet<MemberId>>,
 }
@@ -122,19 +112,8 @@ impl Transport {
         settings: TransportSettings,
     ) -> Self {
         let (runtime, observer) = (Handle::current(), Arc::new(Observer::new()));
-        let (peers, requires_instances, full_disks) = (Mutex::default(), AtomicBool::default(), Mutex::default());
-        let shared = Shared {
-            cluster,
-            member,
-            instance,
-            advertised,
-            settings,
-            runtime,
-            observer,
-            peers,
-            requires_instances,
-            full_disks,
-        };
+        let (peers, full_disks) = (Mutex::default(), Mutex::default());
+        let shared = Shared { cluster, member, instance, advertised, settings, runtime, observer, peers, full_disks };
         Self { shared: Arc::new(shared) }
     }
 
@@ -160,7 +139,7 @@ impl Transport {
     }
 
     /// Whether this member's own data directory is in use at another `address`, so that the one here is a copy. It asks with a
-    /// request that every release answers, and that changes nothing.
+    /// request that changes nothing.
     pub(crate) async fn finds_itself_at(&self, address: &str) -> bool {
         let Shared { cluster, member, instance, settings, .. } = &*self.shared;
         let instance = Bytes::copy_from_slice(&instance.0);
@@ -174,7 +153,7 @@ impl Transport {
             ..PeerHeader::default()
         };
         let Ok(endpoint) = endpoint(address, settings) else { return false };
-        let request = PrepareVersionRequest { header: Some(header), version: FIRST_VERSION, commit: false };
+        let request = PrepareVersionRequest { header: Some(header), version: 0, commit: false };
         for _ in 0..COPY_CHECKS {
             let next_check = Instant::now() + COPY_CHECK_INTERVAL;
             match timeout(settings.connect_timeout, connect(&endpoint, settings).prepare_version(request.clone())).await
@@ -207,8 +186,7 @@ impl Transport {
     }
 
     /// Sets the peers' addresses after a membership change; connections to other nodes are closed.
-    pub(crate) fn set_peers(&self, Roster { peers, requires_instances }: Roster) {
-        self.shared.requires_instances.store(requires_instances, Ordering::Relaxed);
+    pub(crate) fn set_peers(&self, peers: Roster) {
         let mut known = self.shared.peers.lock();
         known.retain(|member, _| peers.contains_key(member));
         for (member, (address, instance)) in peers {
@@ -228,9 +206,6 @@ impl Transport {
     /// Whether a request is between the data directories that this cluster knows. If a cluster is created again with the
     /// same id, nothing else distinguishes its members from a survivor of the earlier one.
     pub(crate) fn has_right_instances(&self, header: &PeerHeader) -> bool {
-        if header.from_instance.is_empty() {
-            return !self.shared.requires_instances.load(Ordering::Relaxed);
-        }
         let sender = self.shared.peers.lock().get(&MemberId(header.from_member)).and_then(|peer| peer.instance);
         *header.to_instance == self.shared.instance.0 && sender.is_none_or(|sender| *header.from_instance == sender.0)
     }
@@ -294,7 +269,7 @@ impl Shared {
         address: String,
         instance: Option<InstanceId>,
     ) {
-        // A peer of an older release has not named its instance. Its connection is opened again once that is known.
+        // An administrator provides only addresses. The connection is opened again once the instance is known.
         let known = peers.get(&member).is_some_and(|peer| peer.address() == address && peer.instance == instance);
         if known || member == self.member || address.is_empty() {
             return;

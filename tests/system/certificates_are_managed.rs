@@ -222,7 +222,12 @@ async fn a_mirror_without_a_role_gains_none_by_a_new_certificate() -> Result<()>
         let (authorities, own) = (own.join("ca.crt"), Some((own.join("tls.crt"), own.join("tls.key"))));
         let files = ClientFiles { authorities, own, server_name: None };
         let node = wire::connect_as(&site.cluster.endpoints()[0], Some(files))?.channel;
-        anyhow::Ok(MirroringClient::new(node).get_catalogue(v1::GetCatalogueRequest::default()).await.is_ok())
+        anyhow::Ok(
+            MirroringClient::new(node)
+                .get_catalogue(crate::mirrors_serve_what_the_cluster_confirms::catalogue_of("*"))
+                .await
+                .is_ok(),
+        )
     };
     site.manage("certificates create --mirror lists.example").await?.succeeded()?;
     ensure!(may_call().await?);

@@ -11,8 +11,20 @@ use std::{
 use anyhow::{Result, ensure};
 use regex::Regex;
 
-/// The only files that may use `MINIMUM_VERSION`.
-const GATES: &[&str] = &["proto/src/lib.rs", "proto/src/version.rs"];
+/// The only files outside `migration` modules that may use `MINIMUM_VERSION`. The node's one gate is `State::awaits_upgrade`.
+const GATES: &[&str] = &[
+    "proto/src/lib.rs",
+    "proto/src/version.rs",
+    // These raise the version, create clusters and members at it, and report a raise that is held up.
+    "server/src/client_api/cluster/version.rs",
+    "server/src/client_api/validate/cluster.rs",
+    "server/src/consensus/starting.rs",
+    "cli/silhouettectl/src/cluster/status/findings/cluster.rs",
+    // These refuse old nodes.
+    "client/src/client.rs",
+    "client/src/cluster/create.rs",
+    "client/src/network.rs",
+];
 
 /// Lines with these texts name an old release, but cannot change: they are part of stored data.
 const FROZEN: &[&str] = &["silhouette 0.4 salt of a plain round", "not damaged, but written by silhouette 0.2"];

@@ -1,6 +1,7 @@
 /**
- * `make bench-browser`: the size of the package; the latency, bytes and round trips from a URL to its verified verdict in a
- * million domains; and the time and bytes of many keys in a list that is open for download. The argument is the report's path.
+ * `make bench PARTS=browser`: the size of the package; the latency, bytes and round trips from a URL to its verified
+ * verdict in a million domains; and the time and bytes of many keys in a list that is open for download. The argument is the
+ * report's path.
  */
 
 import type { Browser, Page } from "playwright-core";
@@ -104,7 +105,7 @@ async function checkManyKeys(report: Report, page: Page): Promise<void> {
 }
 
 const [reportPath] = process.argv.slice(2);
-if (!reportPath) throw new Error("name the report's file, or run `make bench-browser`");
+if (!reportPath) throw new Error("name the report's file, or run `make bench PARTS=browser`");
 const report = new Report(reportPath);
 report.add("browser", "size of the package, with gzip", "KB", compressedPackageBytes() / 1000, { guard: 190 });
 

@@ -40,6 +40,8 @@ pub enum CheckReason {
     TooManyOpenFiles,
     /// Of `rounds-held`: the node has the files of a round, but cannot read them.
     FilesUnreadable,
+    /// Of `disk`: the disk is full, read-only or broken, or its data is damaged.
+    StorageFailed,
 }
 
 /// How far a member has replicated, as its leader sees it.
@@ -258,6 +260,7 @@ pub(super) fn read_check(check: v1::Check) -> Check {
         v1::CheckReason::DirectoryMoved => Some(CheckReason::DirectoryMoved),
         v1::CheckReason::TooManyOpenFiles => Some(CheckReason::TooManyOpenFiles),
         v1::CheckReason::FilesUnreadable => Some(CheckReason::FilesUnreadable),
+        v1::CheckReason::StorageFailed => Some(CheckReason::StorageFailed),
     };
     Check { name: check.name, ok: check.ok, message: check.message, reason }
 }

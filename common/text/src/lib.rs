@@ -21,7 +21,6 @@
 #![forbid(unsafe_code)]
 
 mod escape;
-mod memory;
 mod records;
 mod size_limit;
 mod stream;
@@ -31,7 +30,6 @@ use std::{borrow::Cow, fmt::Display, io};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 pub use escape::{is_display_control, printable, printable_json};
 use flate2::read::MultiGzDecoder;
-pub use memory::{resident_memory, system_memory};
 pub use records::{NAMED_SEPARATOR, named_separator, records};
 pub use size_limit::SizeLimit;
 pub use stream::{InvalidBytes, MAX_LINE_BYTES, ReadProgress, TextReader, first_line, split_before};

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use crate::memory::usable_memory;
+use silhouette_memory::usable_memory;
 
 /// How many bytes are read at a time.
 const BLOCK_BYTES: usize = 1 << 16;

@@ -201,7 +201,7 @@ impl Rights {
 /// Stands for any text in the name of a worker. `*` cannot, since earlier tokens may have it as a part of one name.
 pub const ANY_NAME: &str = "{any}";
 
-/// Ends the pattern of a series. No id contains `#`, so for earlier releases such a pattern covers nothing.
+/// Ends the pattern of a series. No id contains `#`, so it cannot be mistaken for a pattern of other rounds.
 const ANY_NUMBER: &str = "/#";
 
 /// The pattern that covers exactly the rounds of a series. The error is a sentence.
@@ -262,26 +262,6 @@ impl From<Rights> for GrantWithShare {
     fn from(rights: Rights) -> Self {
         Grant::from(rights).into()
     }
-}
-
-/// Reads a number of bytes, such as `1048576`, `512MiB`, `1.5Gi` or `2GB`.
-pub fn parse_memory(text: &str) -> Result<u64, String> {
-    let (number, unit) = text.trim().split_at(text.trim().find(char::is_alphabetic).unwrap_or(text.trim().len()));
-    let factor = match unit.strip_suffix('B').unwrap_or(unit) {
-        "" => Some(1_u64),
-        "k" | "K" => Some(1_000),
-        "M" => Some(1_000_000),
-        "G" => Some(1_000_000_000),
-        "T" => Some(1_000_000_000_000),
-        "Ki" => Some(1 << 10),
-        "Mi" => Some(1 << 20),
-        "Gi" => Some(1 << 30),
-        "Ti" => Some(1 << 40),
-        _ => None,
-    };
-    let bytes = number.trim().parse::<f64>().ok().zip(factor).map(|(number, factor)| number * factor as f64);
-    let bytes = bytes.filter(|bytes| *bytes >= 1.0).map(|bytes| bytes as u64);
-    bytes.ok_or_else(|| format!("{text:?} is not a positive size such as 512MiB or 2GB"))
 }
 
 impl From<Identity> for Rights {
@@ -363,16 +343,6 @@ mod tests {
             ("", "a", false),
         ] {
             assert_eq!(matches(pattern, id), fits, "{pattern} {id}");
-        }
-    }
-
-    #[test]
-    fn sizes_are_read_in_the_usual_units() {
-        for (text, bytes) in [("4096", 4096), ("512MiB", 512 << 20), (" 1.5 Gi", 3 << 29), ("2GB", 2_000_000_000)] {
-            assert_eq!(parse_memory(text), Ok(bytes), "{text}");
-        }
-        for text in ["", "0", "-1Gi", "MiB", "5 mb", "1,5Gi", "inf"] {
-            assert!(parse_memory(text).is_err(), "{text}");
         }
     }
 

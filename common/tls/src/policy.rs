@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::{
     ANY_NAME, Certificate, ClusterName, Grant, GrantWithShare, Identity, NamePattern, NodeNames, Revocation,
-    Revocations, Rights, Role, Subject, TokenError, TokenKeys, VerifiedToken, parse_memory, series_pattern,
+    Revocations, Rights, Role, Subject, TokenError, TokenKeys, VerifiedToken, series_pattern,
 };
 
 /// Why the holder of a valid token has no rights.
@@ -87,7 +87,7 @@ struct Rule {
     /// A pattern for a URI in the caller's certificate.
     uri: Option<String>,
     /// Whether the rule is for callers without credentials. Like `series`, it is left out of the digest unless it is set,
-    /// so that earlier releases compute the same digest.
+    /// so that nodes of 0.9 compute the same digest.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     anyone: bool,
     role: Role,
@@ -110,7 +110,9 @@ struct Rule {
 /// Reads a size, which is a number or a text with a unit.
 fn memory<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
     let size = Value::deserialize(deserializer)?;
-    parse_memory(&size.as_str().map_or_else(|| size.to_string(), str::to_owned)).map(Some).map_err(D::Error::custom)
+    silhouette_memory::parse_size(&size.as_str().map_or_else(|| size.to_string(), str::to_owned))
+        .map(Some)
+        .map_err(D::Error::custom)
 }
 
 impl Policy {

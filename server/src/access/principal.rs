@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{HeaderMap, HeaderValue};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 use silhouette_tls::{
-    Credential, GrantWithShare, Rights,
+    Credential, GrantWithShare,
     Role::{self, Administrator, Coordinator, Mirror, Node, Operator, Publisher, Reader, Worker},
 };
 
@@ -19,9 +19,6 @@ pub(crate) const FORWARDED: &str = "silhouette-forwarded";
 
 /// Contains the [`Principal`] whose call a node forwards, as JSON in base64.
 pub(super) const PRINCIPAL: &str = "silhouette-principal";
-
-/// Contains only the rights of its first grant, which is all that Silhouette 0.2 reads and writes.
-pub(super) const RIGHTS: &str = "silhouette-caller";
 
 /// An identified caller. The default is anonymous and unrestricted, as on nodes without `--tls-dir`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,31 +69,15 @@ impl Principal {
 
     /// Adds it to a request that is forwarded.
     pub(super) fn write_headers(&self, headers: &mut HeaderMap) {
-        let first =
-            self.grants.as_ref().map(|grants| grants.first().map_or_else(no_rights, |grant| grant.rights.clone()));
-        for (name, json) in [(PRINCIPAL, serde_json::to_vec(self)), (RIGHTS, serde_json::to_vec(&first))] {
-            if let Ok(value) = HeaderValue::try_from(STANDARD.encode(json.unwrap_or_default())) {
-                headers.insert(name, value);
-            }
+        if let Ok(value) = HeaderValue::try_from(STANDARD.encode(serde_json::to_vec(self).unwrap_or_default())) {
+            headers.insert(PRINCIPAL, value);
         }
     }
 
     /// The one that another node has added to this request.
     pub(super) fn from_headers(headers: &HeaderMap) -> Option<Self> {
-        fn decode<T: DeserializeOwned>(value: &HeaderValue) -> Option<T> {
-            serde_json::from_slice(&STANDARD.decode(value.as_bytes()).ok()?).ok()
-        }
-        if let Some(value) = headers.get(PRINCIPAL) {
-            return decode(value);
-        }
-        let rights: Option<Rights> = decode(headers.get(RIGHTS)?)?;
-        let name = rights.as_ref().map(|rights| format!("role:{}", rights.role));
-        Some(Self { name, grants: rights.map(|rights| vec![rights.into()]), ..Self::default() })
+        serde_json::from_slice(&STANDARD.decode(headers.get(PRINCIPAL)?.as_bytes()).ok()?).ok()
     }
-}
-
-fn no_rights() -> Rights {
-    Rights { rounds: Some(Vec::new()), ..Rights::of(Role::Metrics) }
 }
 
 /// The methods of a private lookup. Browsers and callers without credentials may call only these, and [`DOWNLOAD_METHOD`].
@@ -143,6 +124,7 @@ fn allowed_roles(path: &str) -> Option<&'static [Role]> {
 mod tests {
     use prost::Message as _;
     use silhouette_proto::FILE_DESCRIPTOR_SET;
+    use silhouette_tls::Rights;
 
     use super::*;
 

@@ -12,6 +12,7 @@ use silhouette_tls::Revocation;
 use status::{identity, status};
 use tokio::sync::RwLock;
 use tonic::{Request, Response, Status};
+pub(crate) use version::upgrade;
 
 use super::{
     forward::Forwarder,
@@ -27,7 +28,7 @@ use crate::{
     error::ApiError,
     ids::{ClusterId, MemberId},
     node::{Member, NodeHandle},
-    state::{Command, Feature, FieldViolation, MemberRecord, MembershipChange, Reply},
+    state::{Command, MemberRecord, MembershipChange, Reply},
     telemetry::{change_filter, is_allowed_filter},
 };
 
@@ -36,14 +37,12 @@ use crate::{
 pub struct ClusterService {
     node: NodeHandle,
     forwarder: Arc<Forwarder>,
-    /// Held shared by membership changes, and exclusively while the cluster's version is raised.
-    members: Arc<RwLock<()>>,
 }
 
 impl ClusterService {
     pub fn new(node: NodeHandle) -> Self {
         let forwarder = Arc::new(Forwarder::new(&node));
-        Self { node, forwarder, members: Arc::default() }
+        Self { node, forwarder }
     }
 }
 
@@ -89,8 +88,7 @@ impl Cluster for ClusterService {
             format!("{} {}", change.action().as_str_name(), change.member_id)
         }));
         let forward = |leader, request| async move { ClusterClient::new(leader).change_members(request).await };
-        let members = Arc::clone(&self.members);
-        let local = |member: Member, request| async move { change(member, request, &members).await };
+        let local = |member, request| change(member, request, self.node.membership());
         self.forwarder.execute(self.node.member_even_if_fenced()?, request, local, forward).await
     }
 
@@ -122,13 +120,9 @@ impl Cluster for ClusterService {
             .facts()
             .detail(or_dry_run(request.get_ref().dry_run, format!("version {}", request.get_ref().version)));
         let forward = |leader, request| async move { ClusterClient::new(leader).raise_version(request).await };
-        let members = Arc::clone(&self.members);
+        let node = self.node.clone();
         let local = |member, request| async move {
-            let exclusive = members.write_owned().await;
-            let raising = async move {
-                let _exclusive = exclusive;
-                version::raise(member, request).await
-            };
+            let raising = async move { version::raise(&node, &member, &request).await };
             // A separate task: if the caller disconnects, no member may be added until the version is decided.
             tokio::spawn(raising).await.unwrap_or(Err(ApiError::OutcomeUnknown { leader: None }))
         };
@@ -290,17 +284,11 @@ async fn set_limits(member: Member, request: v1::SetLimitsRequest) -> Result<v1:
         return Err(ApiError::field("limits", "a limit is named twice"));
     }
     member.read_index().await?;
-    let (version, current) = {
-        let state = member.consensus.state();
-        (state.version(), state.limits().clone())
-    };
+    let current = member.consensus.state().limits().clone();
     let changed = current.with(&changes)?;
-    if changed != current {
-        check_feature(version, Feature::ChangingLimits, "limits", "limits can change")?;
-        if !request.dry_run {
-            member.propose(Command::SetLimits { changes: changes.clone() }).await?;
-            tracing::info!(?changes, "changed the limits of rounds");
-        }
+    if changed != current && !request.dry_run {
+        member.propose(Command::SetLimits { changes: changes.clone() }).await?;
+        tracing::info!(?changes, "changed the limits of rounds");
     }
     Ok(v1::SetLimitsResponse { limits: wire::limits(&changed) })
 }
@@ -319,14 +307,6 @@ fn configuration(member: &Member) -> v1::Configuration {
 fn check_cluster(member: &Member, given: &ClusterId) -> Result<(), ApiError> {
     let ours = member.consensus.cluster_id();
     if given == ours { Ok(()) } else { Err(ApiError::WrongCluster { ours: ours.clone() }) }
-}
-
-/// Refuses a request's `field` if it needs a feature that the cluster's version lacks. `ability` begins the message.
-fn check_feature(version: u32, feature: Feature, field: &'static str, ability: &str) -> Result<(), ApiError> {
-    match FieldViolation::unless_supported(field, feature, ability, version) {
-        Some(FieldViolation { field, sentence }) => Err(ApiError::field(field, sentence)),
-        None => Ok(()),
-    }
 }
 
 /// Uses the given addresses from now on, except for members that are already connected. A follower with a leader needs

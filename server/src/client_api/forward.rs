@@ -26,7 +26,6 @@ use crate::{
     consensus::ProposeError,
     error::{ApiError, DOMAIN, REVOKED, Reason},
     node::{Member, NodeHandle},
-    state::Feature,
     telemetry::propagate_context,
 };
 
@@ -95,16 +94,9 @@ impl Forwarder {
         if leads {
             return Ok(Route::Local);
         }
-        let (address, version) = {
-            let state = member.consensus.state();
-            leader
-                .and_then(|leader| Some((state.client_address(leader)?, state.member(leader)?.encoding_version)))
-                .unzip()
-        };
+        let address = leader.and_then(|leader| member.consensus.state().client_address(leader));
         let leader = forwarding_target(address, metadata)?;
-        if version.is_some_and(|version| Feature::AuditLog.is_in(version)) {
-            caller.facts().forwarded();
-        }
+        caller.facts().forwarded();
         self.connect(leader, traffic).map(Route::Leader)
     }
 

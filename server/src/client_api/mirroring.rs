@@ -30,43 +30,29 @@ impl Mirroring for MirroringService {
             accepts_refusals,
             accepts_founding,
         } = request.into_inner();
+        if !(accepts_hashed && accepts_refusals && accepts_founding) {
+            return Err(ApiError::ProgramTooOld { program: "mirror" }.into());
+        }
         if rounds.len() > MAX_MIRROR_PATTERNS {
             return Err(ApiError::field("rounds", format!("name at most {MAX_MIRROR_PATTERNS} patterns")).into());
         }
-        let mut refusals = Vec::new();
-        for refusal in rounds.iter().filter_map(|pattern| caller.check_pattern(pattern).err()) {
-            // A mirror of 0.4 would take itself for complete.
-            if !accepts_refusals {
-                return Err(refusal.into());
-            }
-            refusals.push(refusal.to_string());
-        }
+        let refusals = rounds.iter().filter_map(|pattern| caller.check_pattern(pattern).err());
+        let refusals = refusals.map(|refusal| refusal.to_string()).collect();
         member.read_index().await?;
         let (ready, revoked, founding): (Vec<_>, _, _) = {
             let state = member.consensus.state();
-            let is_listed =
-                |round: &Round| if round.record.part_of.is_some() { !accepts_hashed } else { !round.awaits_manifest() };
+            let is_listed = |round: &Round| round.record.part_of.is_none() && !round.awaits_manifest();
             let ready = state.live_rounds().filter(|round| round.ready().is_some() && is_listed(round));
-            let ready = ready.map(|round| {
-                let spec = round.spec();
-                let entry = catalogue_entry(&state, round, spec.plain || (spec.hashed && !accepts_hashed));
-                (round.id().clone(), spec.downloads, entry)
-            });
+            let ready = ready.map(|round| (round.id().clone(), round.spec().downloads, catalogue_entry(&state, round)));
             (ready.collect(), state.revoked().clone(), Founding::of(&state))
         };
-        let series = rounds.iter().find_map(|pattern| pattern.strip_suffix("/#")?.parse().ok());
         let chosen = Rights { rounds: Some(rounds), ..Rights::of(Role::Mirror) };
         let rounds = ready.into_iter().filter(|(id, ..)| chosen.cover_round(id.as_str()) && caller.may_see(id));
         let rounds = rounds.map(|(id, downloads, mut entry)| {
             entry.for_nodes_only |= downloads == Downloads::Forbidden && !caller.is_mirror_of(&id);
             entry
         });
-        let rounds: Vec<_> = rounds.collect();
-        let is_rebuilt = Founding::from_revocations_version(&known).is_some_and(|known| known.differs_from(&founding));
-        // A mirror of 0.5 would take the empty catalogue for a deletion. Without one, it keeps its public lists as in an outage.
-        if let Some(series) = series.filter(|_| is_rebuilt && !accepts_founding && rounds.is_empty()) {
-            return Err(ApiError::SeriesNotFound { series }.into());
-        }
+        let rounds = rounds.collect();
         let revocations_version = founding.revocations_version(revoked.len());
         let revocations = if revocations_version == known { Vec::new() } else { revoked.iter().cloned().collect() };
         let founding = founding.to_string();
@@ -74,12 +60,12 @@ impl Mirroring for MirroringService {
     }
 }
 
-fn catalogue_entry(state: &State, round: &Round, for_nodes_only: bool) -> v1::CatalogueEntry {
+fn catalogue_entry(state: &State, round: &Round) -> v1::CatalogueEntry {
     let now = state.clock();
     v1::CatalogueEntry {
         round_id: round.id().to_string(),
         round_uid: round.uid().to_string(),
-        for_nodes_only,
+        for_nodes_only: round.spec().plain,
         retention_left_ms: state.list_retained_until(round).map(|until| until.0.saturating_sub(now.0)),
         part_uids: round.record.parts.iter().map(ToString::to_string).collect(),
         age_ms: round.ready().map(|agreed| now.0.saturating_sub(agreed.ready_at.0)),

@@ -33,7 +33,7 @@ use crate::{
     ids::RoundUid,
     node::{Member, NodeHandle},
     sealing::{self, SealError},
-    state::{Feature, Phase, Reply, Round, State},
+    state::{Phase, Reply, Round, State},
 };
 
 /// Messages of a stream to a client.
@@ -271,7 +271,7 @@ async fn list(
     let rounds =
         state.live_rounds().filter(|round| caller.may_see(round.id())).map(|round| (round.record.order, round));
     let limits = state.limits().changeable().map(|(name, value)| (name.to_owned(), value)).collect();
-    let cluster_version = if state.supports(Feature::SharedQueries) { state.version() } else { 0 };
+    let cluster_version = state.version();
     Ok(v1::ListRoundsResponse { limits, cluster_version, ..page.of(rounds, |round| wire::round(&state, round)) })
 }
 

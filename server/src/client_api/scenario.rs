@@ -26,7 +26,7 @@ pub(crate) fn founder() -> MemberRecord {
         client_address: "a:1".to_owned(),
         peer_address: "a:2".to_owned(),
         http_address: "a:3".to_owned(),
-        encoding_version: 1,
+        encoding_version: silhouette_proto::LATEST_VERSION,
         memory_budget_bytes: 8 << 30,
         replaces: None,
         state: MemberState::Voter,
@@ -96,10 +96,11 @@ impl Scenario {
         self.apply(Command::Seal { uid, reseal: 0, plan });
     }
 
-    /// Seals a round and has it encoded.
+    /// Seals a round and has it encoded and stored.
     pub(crate) fn ready(&mut self, uid: RoundUid) {
         self.seal(uid);
         let outcome = EncodingOutcome::Encoded { input: Digest([6; 32]), encoding: ENCODING, hint: Digest([7; 32]) };
         self.apply(Command::ReportEncoding { uid, reseal: 0, member: MemberId(1), outcome });
+        self.apply(Command::ReportHeld { uid, member: MemberId(1) });
     }
 }

@@ -9,8 +9,8 @@ use crate::{
     encoding::{HeldRound, Table},
     ids::{ClusterTime, MemberId, Term, WorkerName},
     state::{
-        Downloads, EncodingProgress, ExpectedWorkers, Feature, LATEST_VERSION, Limits, MemberAction, MemberRecord,
-        MemberState, OnConflict, OnDeadline, Phase, Round, RoundSpec, State, ValueType,
+        Downloads, EncodingProgress, ExpectedWorkers, LATEST_VERSION, Limits, MemberAction, MemberRecord, MemberState,
+        OnConflict, OnDeadline, Phase, Round, RoundSpec, State, ValueType,
     },
     storage::Identity,
 };
@@ -155,7 +155,7 @@ pub(super) fn round_in_brief(state: &State, round: &Round) -> v1::Round {
         manifest: round.record.manifest.clone().unwrap_or_default(),
         part_uids: round.record.parts.iter().map(ToString::to_string).collect(),
         is_part: round.record.part_of.is_some(),
-        reserved_bytes: if state.supports(Feature::HashedLists) { round.reserved_bytes() } else { 0 },
+        reserved_bytes: round.reserved_bytes(),
     }
 }
 

@@ -17,9 +17,8 @@ fn aliased_key(variable: &str) -> Option<&'static str> {
     match variable {
         // The usual variable for the log filter of Rust programs.
         "RUST_LOG" => Some("log.level"),
-        // For the operator, which does not know the release of an image: 0.4 ignores this name, but refuses unknown keys.
+        // The operator sets these two, and other names would restart its mirrors.
         "SILHOUETTE_PUBLIC_SERIES" => Some("mirror.public_series"),
-        // Likewise for 0.5.
         "SILHOUETTE_PUBLIC_DOWNLOADS" => Some("retrieval.public_downloads"),
         _ => None,
     }

@@ -22,8 +22,8 @@ use super::{
 };
 use crate::{
     ids::{LogIndex, ProposalId, RoundUid, WorkerName},
-    state::{ApplyResult, Command, Effect, Feature, MemberState, Rejection, Reply, State},
-    storage::{StateBatch, StorageError, changes_configuration},
+    state::{ApplyResult, Command, Effect, MemberState, Rejection, Reply, State},
+    storage::{Fault, StateBatch, StorageError, changes_configuration},
     transport::Roster,
 };
 
@@ -58,8 +58,8 @@ impl ApplyThread {
         let result = catch_unwind(AssertUnwindSafe(|| self.work(tasks)));
         let fault = match result {
             Ok(Ok(())) => return,
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => "internal error: an invariant of the state was violated".to_owned(),
+            Ok(Err(error)) => Fault::from(&error),
+            Err(_) => Fault::other("internal error: an invariant of the state was violated"),
         };
         self.inputs.send(Input::Fault(fault)).ok();
     }
@@ -117,10 +117,8 @@ impl ApplyThread {
                 (None, ApplyResult { reply: Ok(Reply::Done), effects: Vec::new() })
             } else {
                 let command = decode_command(&entry.data).map_err(StorageError::damaged("log entry"))?;
-                members_changed |= matches!(
-                    command.command,
-                    Command::AllocateMember { .. } | Command::RegisterMember { .. } | Command::RaiseVersion { .. }
-                );
+                members_changed |=
+                    matches!(command.command, Command::AllocateMember { .. } | Command::RegisterMember { .. });
                 let started_round =
                     if let Command::StartRound { uid, .. } = &command.command { Some(*uid) } else { None };
                 let kind = command.command.kind();
@@ -279,8 +277,7 @@ impl ApplyThread {
         let others = state.members().filter(|member| {
             member.id != self.shared.member && member.state != MemberState::Removed && !member.peer_address.is_empty()
         });
-        let peers = others.map(|member| (member.id, (member.peer_address.clone(), member.instance))).collect();
-        let roster = Roster { peers, requires_instances: state.supports(Feature::PeerInstances) };
+        let roster: Roster = others.map(|member| (member.id, (member.peer_address.clone(), member.instance))).collect();
         let known = state.members().next().is_some();
         drop(state);
         if known && roster != self.roster {
@@ -327,7 +324,7 @@ impl BatchChanges {
         }
         for (&uid, workers) in &self.publications {
             match state.live_round(uid) {
-                Some(round) if state.supports(Feature::Journal) && !self.whole.contains(&uid) => {
+                Some(round) if !self.whole.contains(&uid) => {
                     batch.save_publications(round, workers)?;
                 }
                 _ => self.whole.extend([uid]),

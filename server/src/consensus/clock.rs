@@ -23,6 +23,8 @@ struct ClockState {
     /// Time that has counted between the start and the last tick.
     elapsed: Duration,
     last_tick: Instant,
+    /// Whether it shows `base` until it is started again.
+    is_paused: bool,
 }
 
 impl LeaderClock {
@@ -33,7 +35,17 @@ impl LeaderClock {
 
     /// Starts the clock at `moment`; `base` is the state's cluster time.
     pub(crate) fn start(&self, base: ClusterTime, moment: Instant) {
-        *self.running.lock() = Some(ClockState { base, elapsed: Duration::ZERO, last_tick: moment });
+        *self.running.lock() = Some(ClockState { base, elapsed: Duration::ZERO, last_tick: moment, is_paused: false });
+    }
+
+    /// Makes the clock show `time` until it is started.
+    pub(super) fn pause(&self, time: ClusterTime) {
+        *self.running.lock() =
+            Some(ClockState { base: time, elapsed: Duration::ZERO, last_tick: Instant::now(), is_paused: true });
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.running.lock().is_some_and(|running| !running.is_paused)
     }
 
     /// Records that this member was running at `moment`.
@@ -57,7 +69,7 @@ impl LeaderClock {
     pub(crate) fn at(&self, moment: Instant) -> Option<ClusterTime> {
         self.running.lock().map(|running| {
             let elapsed = self.elapsed(&running, moment).as_millis();
-            running.base.after(u64::try_from(elapsed).unwrap_or(u64::MAX))
+            running.base.after(if running.is_paused { 0 } else { u64::try_from(elapsed).unwrap_or(u64::MAX) })
         })
     }
 

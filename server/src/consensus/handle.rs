@@ -25,7 +25,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid},
     state::{ChunkKey, Command, Entry, MembershipChange, Reply, RevokedEntries, State},
-    storage::{StorageError, Store, fence::Fence},
+    storage::{Fault, StorageError, Store, fence::Fence},
     transport::Transport,
 };
 
@@ -61,6 +61,7 @@ pub(super) struct HandleState {
     pub(super) bulk: ByteBudget,
     pub(super) election_timeout: Duration,
     pub(super) inbound: Arc<Semaphore>,
+    pub(super) upgrade_blockers: Mutex<Vec<MemberId>>,
     pub(super) threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -82,6 +83,9 @@ impl Consensus {
     /// submitted before. Calls that are polled concurrently may be queued in any order.
     pub async fn submit(&self, command: Command) -> Result<Submission, ProposeError> {
         self.wait_to_lead().await?;
+        if self.state().awaits_upgrade() && !command.may_precede_upgrade() {
+            return Err(ProposeError::UpgradePending { members: self.upgrade_blockers().lock().clone() });
+        }
         if matches!(command, Command::StartRound { .. } | Command::AppendChunk { .. } | Command::Publish { .. })
             && self.check_disks().is_err()
         {
@@ -296,6 +300,11 @@ impl Consensus {
         self.inner.shared.clock.now()
     }
 
+    /// The members that keep this one, while it leads, from raising the cluster's version.
+    pub(crate) fn upgrade_blockers(&self) -> &Mutex<Vec<MemberId>> {
+        &self.inner.upgrade_blockers
+    }
+
     pub fn member_id(&self) -> MemberId {
         self.inner.shared.member
     }
@@ -396,7 +405,7 @@ impl Consensus {
     }
 
     /// Stops serving and writing, as after a failed write. The first fault stays.
-    pub(crate) fn stop_serving(&self, fault: String) {
+    pub(crate) fn stop_serving(&self, fault: Fault) {
         self.send(Input::Fault(fault));
     }
 

@@ -21,6 +21,7 @@ use crate::{
     ids::{LogIndex, ProposalId, Term},
     state,
     state::MembershipChange,
+    storage::Fault,
     storage::{RaftLog, StorageError},
 };
 
@@ -90,8 +91,8 @@ pub(super) struct RaftStorage {
     pub(super) snapshots: Arc<Snapshots>,
     /// The state loaded at start.
     pub(super) initial: (HardState, ConfState),
-    /// The first read error. Raft panics on it; the code that catches the panic reports this text.
-    pub(super) fault: Arc<Mutex<Option<String>>>,
+    /// The first read error. Raft panics on it; the code that catches the panic reports it.
+    pub(super) fault: Arc<Mutex<Option<Fault>>>,
     /// The last entries of the log, until they are committed: they need not be read back and decrypted to be applied.
     pub(super) uncommitted: VecDeque<Entry>,
 }
@@ -110,7 +111,7 @@ impl RaftStorage {
     }
 
     fn failed(&self, error: StorageError) -> raft::Error {
-        self.fault.lock().get_or_insert_with(|| error.to_string());
+        self.fault.lock().get_or_insert_with(|| Fault::from(&error));
         RaftStorageError::Other(Box::new(error)).into()
     }
 }

@@ -28,6 +28,7 @@ use crate::{
     error::ApiError,
     ids::{LogIndex, MemberId, ProposalId, RoundUid},
     state::{ChunkKey, Command, MembershipChange, Rejection, RevokedEntries, State},
+    storage::Fault,
     storage::{StorageError, Store},
 };
 
@@ -120,7 +121,7 @@ pub(super) enum Input {
     /// A request to compact the log now.
     Compact(oneshot::Sender<()>),
     /// The apply thread failed.
-    Fault(String),
+    Fault(Fault),
     Stop,
 }
 
@@ -200,6 +201,12 @@ pub enum ProposeError {
         /// Voters whose disks are nearly full.
         members: Vec<MemberId>,
     },
+    /// The cluster's version has yet to be raised. Nothing was proposed.
+    #[error("the cluster's version has yet to be raised")]
+    UpgradePending {
+        /// The members that hold that up.
+        members: Vec<MemberId>,
+    },
     /// This member is shutting down. Nothing was proposed.
     #[error("this member is shutting down")]
     Stopped,
@@ -251,6 +258,7 @@ impl ApiError {
             ProposeError::OutcomeUnknown { leader } => Self::OutcomeUnknown { leader: address(leader) },
             ProposeError::Rejected(rejection) => rejection.into(),
             ProposeError::DiskFull { members } => Self::DiskFull { members },
+            ProposeError::UpgradePending { members } => Self::UpgradePending { members },
             ProposeError::StorageFailed => Self::StorageFailed,
             ProposeError::Stopped => Self::Draining,
             ProposeError::ConfigurationChanged { index } => Self::ConfigurationChanged { index },

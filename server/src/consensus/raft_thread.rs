@@ -38,6 +38,7 @@ use super::{
 use crate::{
     ids::{LogIndex, MemberId, RoundUid, Term},
     state::ChunkKey,
+    storage::Fault,
     storage::{RaftLog, StorageError},
 };
 
@@ -62,7 +63,7 @@ pub(super) struct RaftThread {
     pub(super) runtime: runtime::Handle,
     pub(super) conf_state: ConfState,
     pub(super) reads: Reads,
-    pub(super) fault: Arc<Mutex<Option<String>>>,
+    pub(super) fault: Arc<Mutex<Option<Fault>>>,
     pub(super) counters: Counters,
     pub(super) replica: ReplicaState,
     pub(super) leader_state: LeaderState,
@@ -136,18 +137,22 @@ struct Transfer {
 /// Why the thread stopped.
 enum StopReason {
     Stopped,
-    Failed(String),
+    Failed(Fault),
 }
 
 impl From<StorageError> for StopReason {
     fn from(error: StorageError) -> Self {
-        Self::Failed(error.to_string())
+        Self::Failed(Fault::from(&error))
     }
 }
 
 impl From<raft::Error> for StopReason {
     fn from(error: raft::Error) -> Self {
-        Self::Failed(error.to_string())
+        let of_storage = match &error {
+            raft::Error::Store(raft::StorageError::Other(cause)) => cause.downcast_ref::<StorageError>(),
+            _ => None,
+        };
+        Self::Failed(of_storage.map_or_else(|| Fault::other(error.to_string()), Fault::from))
     }
 }
 
@@ -158,7 +163,7 @@ impl RaftThread {
         let end = result.unwrap_or_else(|_| {
             // Raft panics if its storage cannot be read; the storage has recorded the reason.
             let fault = self.fault.lock().take();
-            StopReason::Failed(fault.unwrap_or_else(|| "internal error: raft panicked".to_owned()))
+            StopReason::Failed(fault.unwrap_or_else(|| Fault::other("internal error: raft panicked")))
         });
         // Their callers learn that this member has stopped.
         self.replica.held_back = HeldBack::default();

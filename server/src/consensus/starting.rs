@@ -16,6 +16,7 @@ use raft::{
     Config, RawNode, ReadOnlyOption,
     prelude::{ConfState, HardState, SnapshotMetadata},
 };
+use silhouette_proto::MINIMUM_VERSION;
 use tokio::{
     runtime,
     sync::{Semaphore, watch},
@@ -38,8 +39,8 @@ use super::{
 };
 use crate::{
     ids::{ClusterId, LogIndex, MemberId},
-    state::{FIRST_VERSION, Limits, MemberRecord, State},
-    storage::{Identity, StorageError, Store, StoredState},
+    state::{Limits, MemberRecord, State},
+    storage::{Fault, Identity, StorageError, Store, StoredState},
     transport::Transport,
 };
 
@@ -78,7 +79,7 @@ impl Consensus {
             store.forget_bootstrap()?;
         }
         // If the cluster has a later version, the leader says so before it sends anything else.
-        store.become_member(cluster, id, FIRST_VERSION)
+        store.become_member(cluster, id, MINIMUM_VERSION)
     }
 
     /// Starts the threads of the member that owns the data directory `store`. Must be called within a tokio runtime.
@@ -119,6 +120,7 @@ impl Consensus {
             bulk,
             election_timeout,
             inbound: Arc::new(Semaphore::new(INBOUND_BYTES)),
+            upgrade_blockers: Mutex::default(),
             threads: Mutex::new(threads.handles),
         };
         Ok(Self { inner: Arc::new(inner) })
@@ -185,7 +187,7 @@ fn start_threads(
     let log = Arc::clone(store.log());
     let shared = Arc::new(Shared::new(id, store, state, LogIndex(applied.index), &settings));
     // Known before the raft thread runs, so that the member serves nothing in between.
-    let storage_fault = objection.or(log.check_not_split().err()).map(|fault| fault.to_string());
+    let storage_fault = objection.or(log.check_not_split().err()).as_ref().map(Fault::from);
     shared.status.send_modify(|status| status.storage_fault = storage_fault);
     // The commit index is not synced when written, but the applied index is written with the state. After a crash the
     // applied index may therefore be the newer of the two.

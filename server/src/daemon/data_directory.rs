@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     encoding::DamagedPart,
     node::NodeHandle,
-    storage::{Repair, StorageError, Store, may_pass},
+    storage::{Fault, Repair, StorageError, Store},
 };
 
 /// How soon a node notices that a file was removed. Until then, new keys and entries go to a file that has no name.
@@ -72,7 +72,7 @@ impl Watcher {
             match self.blocking(move |watcher| watcher.react(is_probe_due)).await {
                 Ok(true) => return,
                 Ok(false) => {}
-                Err(error) => self.node.set_disk_fault(Some(format!("cannot test the disk: {error}"))),
+                Err(error) => self.node.set_disk_fault(Some(Fault::other(format!("cannot test the disk: {error}")))),
             }
             sleep(WATCH_INTERVAL.min(probe_interval)).await;
         }
@@ -91,7 +91,7 @@ impl Watcher {
             return false;
         }
         // Reading the tables takes time, in which others could use up the released space.
-        let fault = self.member_fault().filter(|fault| may_pass(fault) && self.has_checked_tables());
+        let fault = self.member_fault().filter(|fault| fault.may_pass() && self.has_checked_tables());
         let has_room = fault.is_some_and(|fault| self.store.make_room_to_restart(&fault));
         self.probe_disk() && has_room && self.is_safe_to_restart()
     }
@@ -107,16 +107,16 @@ impl Watcher {
 
     fn stop_member(&self, cause: &StorageError) {
         if let Some(member) = self.node.member_in_any_condition() {
-            member.consensus.stop_serving(cause.to_string());
+            member.consensus.stop_serving(cause.into());
         }
-        self.node.set_disk_fault(Some(cause.to_string()));
+        self.node.set_disk_fault(Some(cause.into()));
     }
 
     /// Maintains the reserved space, and returns whether the disk accepts writes.
     fn probe_disk(&self) -> bool {
         self.store.maintain_reserve();
         let probed = self.store.check_writable();
-        self.node.set_disk_fault(probed.as_ref().err().map(ToString::to_string));
+        self.node.set_disk_fault(probed.as_ref().err().map(Fault::from));
         probed.is_ok()
     }
 
@@ -167,7 +167,7 @@ impl Watcher {
     }
 
     /// Why the member has stopped, if it has.
-    fn member_fault(&self) -> Option<String> {
+    fn member_fault(&self) -> Option<Fault> {
         self.node.member_in_any_condition()?.consensus.status().borrow().storage_fault.clone()
     }
 

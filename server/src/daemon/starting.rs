@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use silhouette_proto::{AHEAD_OF_LEADER, COPY_OF_RUNNING_MEMBER};
 use tokio::task::{JoinSet, block_in_place};
 
 use super::{
@@ -10,6 +9,7 @@ use super::{
     observe::{ask_leader, detect_removal},
 };
 use crate::{
+    client_api::upgrade,
     consensus::{Consensus, RaftSettings},
     encoding::{EncodingSettings, Encodings},
     error::ApiError,
@@ -190,8 +190,10 @@ impl NodeHandle {
         tasks.spawn(tasks::observe_rounds(consensus.clone(), Arc::clone(self.metrics())));
         tasks.spawn(ask_leader(self.clone(), consensus.clone()));
         tasks.spawn(detect_removal(consensus.clone()));
+        let member = Member { consensus, encodings };
+        tasks.spawn(upgrade(self.clone(), member.clone()));
         tracing::info!(member = %id, %cluster, %instance, "running as a member");
-        self.enter(Lifecycle::Member(store, Member { consensus, encodings }));
+        self.enter(Lifecycle::Member(store, member));
         Ok(())
     }
 
@@ -262,14 +264,13 @@ impl NodeHandle {
 /// Why a cluster must not be recovered from this member. A copy, and a member that is ahead of its leader, have stopped with sound data.
 fn why_not_a_survivor(consensus: &Consensus) -> Option<String> {
     let status = consensus.status().borrow().clone();
-    let is_sound = |fault: &String| [AHEAD_OF_LEADER, COPY_OF_RUNNING_MEMBER].iter().any(|words| fault.contains(words));
     if let Some(leader) = status.leader {
         return Some(format!("member {leader} leads this cluster, so it needs no recovery"));
     }
     if !consensus.state().configuration().raft.contains(consensus.member_id()) {
         return Some("this member does not have the cluster's data".to_owned());
     }
-    let fault = status.storage_fault.filter(|fault| !is_sound(fault));
+    let fault = status.storage_fault.filter(|fault| !fault.has_sound_data()).map(|fault| fault.message);
     let damage =
         || consensus.fence().map(ToString::to_string).or_else(|| Some(consensus.store().damage()?.to_string()));
     fault.or_else(damage).map(|problem| format!("this member is not sound: {problem}"))

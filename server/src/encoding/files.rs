@@ -3,14 +3,13 @@
 //! A file is written under a temporary name, synced, and then renamed, so that a crash never leaves an incomplete file
 //! under a digest. Readers check the digest anyway, because disks can fail.
 //!
-//! Files are [encrypted](super::stored_file) with a key per round once the cluster's version allows it. Until then, a
-//! member may return to a release that can only read plaintext.
+//! Files are [encrypted](super::stored_file) with a key per round.
 
 use std::{
     borrow::Borrow,
     collections::BTreeSet,
     fs::{self, File, OpenOptions},
-    io::{self, Read, Seek, Write},
+    io::{self, Write},
     iter,
     num::NonZeroUsize,
     os::unix::fs::OpenOptionsExt,
@@ -24,12 +23,10 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use silhouette_pir::{hint_hasher, okvs::file_hasher};
 
 use super::{
     HeldRound,
-    attention::FileDigests,
-    stored_file::{Encryptor, StoredFile, is_encrypted},
+    stored_file::{Encryptor, StoredFile, erase_plaintext},
 };
 use crate::{
     ids::{Digest, RoundUid},
@@ -53,8 +50,8 @@ pub(super) struct EncodingFiles {
     directory: PathBuf,
     data_directory: HeldDirectory,
     keys: Arc<Keyring>,
-    /// Whether files are encrypted. Locked while a file is written, so that no plaintext file appears after the change.
-    encrypts: RwLock<bool>,
+    /// Held exclusively while a file in plaintext is replaced, so that no other thread reads or writes it.
+    pub(super) converting: RwLock<()>,
     /// Number of files written so far; it makes temporary names unique.
     writes: AtomicU64,
 }
@@ -71,18 +68,13 @@ impl EncodingFiles {
         };
         make().map_err(StorageError::file("make", &directory))?;
         let data_directory = HeldDirectory::open(directory.parent().unwrap_or(&directory))?;
-        let files = Self { directory, data_directory, keys, encrypts: RwLock::new(false), writes: AtomicU64::new(0) };
+        let files = Self { directory, data_directory, keys, converting: RwLock::default(), writes: AtomicU64::new(0) };
         for path in files.list()? {
             if path.to_string_lossy().ends_with(UNFINISHED) {
                 fs::remove_file(&path).map_err(StorageError::file("remove", path))?;
             }
         }
         Ok(files)
-    }
-
-    /// Encrypts all files that are written from now on.
-    pub(super) fn start_encrypting(&self) {
-        *self.encrypts.write() = true;
     }
 
     /// Writes and syncs a file made of these parts, unless it already exists or is empty, as the hint of a plain round is.
@@ -96,9 +88,7 @@ impl EncodingFiles {
     /// directory. No encoding is ever copied whole.
     pub(super) fn write_rounds(&self, rounds: &[impl Borrow<HeldRound>]) -> Result<(), StorageError> {
         let rounds = rounds.iter().map(Borrow::borrow);
-        if *self.encrypts.read() {
-            self.keys.ensure_all(rounds.clone().map(HeldRound::uid))?;
-        }
+        self.keys.ensure_all(rounds.clone().map(HeldRound::uid))?;
         for round in rounds {
             let (length, hint) = (round.encoding_bytes(), round.hint());
             let parts =
@@ -117,28 +107,24 @@ impl EncodingFiles {
         length: u64,
         mut parts: impl Iterator<Item: AsRef<[u8]>>,
     ) -> Result<(), StorageError> {
-        let encrypts = self.encrypts.read();
-        if length == 0 || self.is_stored(uid, digest, length, *encrypts) {
+        let _shared = self.converting.read();
+        if length == 0 || self.is_stored(uid, digest, length) {
             return Ok(());
         }
         check_room(&self.directory, length)?;
-        if *encrypts {
-            self.replace_encrypted(uid, digest, |file| parts.try_for_each(|part| file.write_all(part.as_ref())))
-        } else {
-            self.replace(digest, |file| parts.try_for_each(|part| file.write_all(part.as_ref())))
-        }
+        self.replace_encrypted(uid, digest, |file| parts.try_for_each(|part| file.write_all(part.as_ref())))
     }
 
     /// Whether a file of this length exists and can be decrypted: its key may have been created again since.
-    fn is_stored(&self, uid: RoundUid, digest: Digest, length: u64, encrypted: bool) -> bool {
+    fn is_stored(&self, uid: RoundUid, digest: Digest, length: u64) -> bool {
         self.open_file(uid, digest).is_ok_and(|file| {
             let mut first = [0; 1];
-            file.length() == length && (file.is_encrypted() || !encrypted) && file.read_exact_at(&mut first, 0).is_ok()
+            file.length() == length && file.is_encrypted() && file.read_exact_at(&mut first, 0).is_ok()
         })
     }
 
     /// Same as [`EncodingFiles::replace`], but encrypted. An existing plaintext file is overwritten.
-    fn replace_encrypted(
+    pub(super) fn replace_encrypted(
         &self,
         uid: RoundUid,
         digest: Digest,
@@ -154,7 +140,7 @@ impl EncodingFiles {
         let Some(before) = before else { return Ok(()) };
         // Otherwise a power cut could leave the name to the overwritten file.
         self.sync_names()?;
-        erase(&before).map_err(StorageError::file("overwrite", self.path(digest)))
+        erase_plaintext(&before).map_err(StorageError::file("overwrite", self.path(digest)))
     }
 
     /// Writes a file with `fill` under a temporary name, syncs and renames it.
@@ -191,8 +177,7 @@ impl EncodingFiles {
         digest: Digest,
         threads: NonZeroUsize,
     ) -> Result<Option<Bytes>, StorageError> {
-        // The lock prevents the file from being overwritten while it is read.
-        let _shared = self.encrypts.read();
+        let _shared = self.converting.read();
         match self.open_file(uid, digest).and_then(|file| file.read_all(threads)) {
             Ok(content) => Ok(Some(content.into())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -204,48 +189,6 @@ impl EncodingFiles {
     pub(super) fn open_file(&self, uid: RoundUid, digest: Digest) -> io::Result<StoredFile> {
         let key = || self.keys.get(uid).map(|key| key.file_key(digest));
         StoredFile::new(File::open(self.path(digest))?, key)
-    }
-
-    /// Encrypts those files of a round that are stored in plaintext. A file whose digest is wrong is removed; it will
-    /// be written again from memory, or fetched.
-    pub(super) fn encrypt(&self, uid: RoundUid, files: FileDigests) -> Result<(), StorageError> {
-        for (digest, mut hasher) in [(files.encoding, file_hasher()), (files.hint, hint_hasher())] {
-            // The lock prevents other threads from writing the files.
-            let _exclusive = self.encrypts.write();
-            let path = self.path(digest);
-            let failed = || StorageError::file("encrypt", &path);
-            let mut plaintext = match OpenOptions::new().read(true).write(true).open(&path) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                opened => opened.map_err(failed())?,
-            };
-            if is_encrypted(&plaintext).map_err(failed())? {
-                continue;
-            }
-            hasher.update_reader(&plaintext).map_err(failed())?;
-            if Digest(*hasher.finalize().as_bytes()) == digest {
-                plaintext.rewind().map_err(failed())?;
-                self.replace_encrypted(uid, digest, |file| io::copy(&mut plaintext, file).map(drop))?;
-            } else {
-                erase(&plaintext).and_then(|()| fs::remove_file(&path)).map_err(failed())?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether any file is in plaintext. Damaged files do not count but are removed, because only files with the right
-    /// digest may be encrypted.
-    pub(super) fn has_plaintext(&self) -> Result<bool, StorageError> {
-        let mut found = false;
-        for path in self.list()? {
-            let Some((_, is_damaged)) = digest_of(&path) else { continue };
-            match File::open(&path).and_then(|file| is_encrypted(&file)) {
-                Ok(false) if is_damaged => self.remove(&path)?,
-                Ok(encrypted) => found |= !encrypted,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) => return Err(StorageError::file("read", path)(error)),
-            }
-        }
-        Ok(found)
     }
 
     /// Renames a damaged file, if it exists, to make way for a good one. If too many have been set aside, the oldest
@@ -269,7 +212,7 @@ impl EncodingFiles {
             if count <= MAX_DAMAGED_FILES && bytes <= MAX_DAMAGED_BYTES {
                 break;
             }
-            self.remove(&path)?;
+            remove(&path)?;
             count -= 1;
             bytes -= length;
         }
@@ -283,7 +226,7 @@ impl EncodingFiles {
             let Some((digest, is_damaged)) = digest_of(&path) else { continue };
             let kept = if is_damaged { damaged } else { needed };
             if !kept.contains(&digest) {
-                self.remove(&path)?;
+                remove(&path)?;
             }
         }
         Ok(())
@@ -293,29 +236,18 @@ impl EncodingFiles {
     pub(super) fn remove_known(&self, sound: &[Digest], damaged: &[Digest]) -> Result<(), StorageError> {
         let sound = sound.iter().map(|digest| self.path(*digest));
         let paths = sound.chain(damaged.iter().map(|digest| self.damaged_path(*digest)));
-        paths.filter(|path| path.exists()).try_for_each(|path| self.remove(&path))
-    }
-
-    /// Removes a file. A plaintext file is overwritten first, because there is no key to destroy.
-    fn remove(&self, path: &Path) -> Result<(), StorageError> {
-        let erase = || erase(&OpenOptions::new().read(true).write(true).open(path)?);
-        if *self.encrypts.read()
-            && let Err(error) = erase()
-        {
-            tracing::warn!(path = %path.display(), %error, "could not overwrite a plaintext file before removing it");
-        }
-        fs::remove_file(path).map_err(StorageError::file("remove", path))
+        paths.filter(|path| path.exists()).try_for_each(|path| remove(&path))
     }
 
     fn damaged_path(&self, digest: Digest) -> PathBuf {
         self.directory.join(format!("{digest}{DAMAGED}"))
     }
 
-    fn path(&self, digest: Digest) -> PathBuf {
+    pub(super) fn path(&self, digest: Digest) -> PathBuf {
         self.directory.join(digest.to_string())
     }
 
-    fn list(&self) -> Result<Vec<PathBuf>, StorageError> {
+    pub(super) fn list(&self) -> Result<Vec<PathBuf>, StorageError> {
         let entries = fs::read_dir(&self.directory).and_then(|listing| {
             listing.map(|entry| entry.map(|entry| entry.path())).collect::<io::Result<Vec<PathBuf>>>()
         });
@@ -323,22 +255,20 @@ impl EncodingFiles {
     }
 }
 
+/// Removes a file. A plaintext file is overwritten first, because there is no key to destroy.
+pub(super) fn remove(path: &Path) -> Result<(), StorageError> {
+    let erase = || erase_plaintext(&OpenOptions::new().read(true).write(true).open(path)?);
+    if let Err(error) = erase() {
+        tracing::warn!(path = %path.display(), %error, "could not overwrite a plaintext file before removing it");
+    }
+    fs::remove_file(path).map_err(StorageError::file("remove", path))
+}
+
 /// Returns the digest that names a file, and whether the file was set aside.
-fn digest_of(path: &Path) -> Option<(Digest, bool)> {
+pub(super) fn digest_of(path: &Path) -> Option<(Digest, bool)> {
     let name = path.file_name()?.to_str()?;
     let damaged = name.strip_suffix(DAMAGED);
     Some((damaged.unwrap_or(name).parse().ok()?, damaged.is_some()))
-}
-
-/// Overwrites a plaintext file in place, and syncs it.
-fn erase(mut file: &File) -> io::Result<()> {
-    if is_encrypted(file)? {
-        return Ok(());
-    }
-    let length = file.metadata()?.len();
-    file.rewind()?;
-    io::copy(&mut io::repeat(0).take(length), &mut file)?;
-    file.sync_all()
 }
 
 #[cfg(test)]
@@ -346,7 +276,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::encoding::fixture::{UID, round};
+    use crate::encoding::fixture::UID;
 
     const ONE: Digest = Digest([1; 32]);
     const TWO: Digest = Digest([2; 32]);
@@ -403,11 +333,12 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let files = open(&directory);
         files.write(UID, ONE, &[b"one"]).expect("written");
+        let stored = fs::read(files.path(ONE)).expect("it is there");
         files.set_aside(ONE).expect("set aside");
         files.set_aside(ONE).expect("what is not there needs no setting aside");
         assert_eq!(read(&files, ONE), None);
         files.retain(&BTreeSet::new(), &BTreeSet::from([ONE])).expect("nothing to remove");
-        assert_eq!(fs::read(files.damaged_path(ONE)).expect("it is kept"), b"one");
+        assert_eq!(fs::read(files.damaged_path(ONE)).expect("it is kept"), stored);
         files.retain(&BTreeSet::from([ONE]), &BTreeSet::new()).expect("removed");
         assert!(!files.damaged_path(ONE).exists());
     }
@@ -429,7 +360,6 @@ mod tests {
     fn an_encrypted_file_is_read_with_its_rounds_key_alone() {
         let directory = tempfile::tempdir().expect("a directory");
         let files = open(&directory);
-        files.start_encrypting();
         files.write(UID, ONE, &[b"enco", b"ding"]).expect("written");
         let stored = fs::read(files.path(ONE)).expect("it is there");
         assert!(!stored.windows(4).any(|window| window == b"enco" || window == b"ding"));
@@ -444,36 +374,9 @@ mod tests {
     fn a_file_whose_key_was_recreated_is_written_again() {
         let directory = tempfile::tempdir().expect("a directory");
         let files = open(&directory);
-        files.start_encrypting();
         files.write(UID, ONE, &[b"encoding"]).expect("written");
         files.keys.discard(&[UID]).expect("removed");
         files.write(UID, ONE, &[b"encoding"]).expect("written");
         assert_eq!(read(&files, ONE).as_deref(), Some(b"encoding".as_slice()));
-    }
-
-    #[test]
-    fn files_in_plaintext_are_encrypted_later_and_none_is_left() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let (files, round) = (open(&directory), round(1));
-        let agreed = FileDigests { encoding: round.encoding_digest(), hint: round.hint_digest() };
-        files.write(UID, agreed.encoding, &[&round.encoding()]).expect("written");
-        assert_eq!(fs::read(files.path(agreed.encoding)).expect("it is there"), round.encoding(), "as before");
-        // An open file handle shows what happens to the file's blocks.
-        let mut before = File::open(files.path(agreed.encoding)).expect("it is there");
-        fs::write(files.path(agreed.hint), b"damaged").expect("written");
-        fs::write(files.damaged_path(TWO), b"damaged").expect("written");
-        fs::write(files.path(ONE), b"not named yet").expect("written");
-
-        files.start_encrypting();
-        files.encrypt(UID, agreed).expect("encrypted");
-        assert!(files.has_plaintext().expect("read"), "one is left");
-        assert_eq!(read(&files, agreed.encoding), Some(round.encoding()));
-        assert!(is_encrypted(&File::open(files.path(agreed.encoding)).expect("it is there")).expect("read"));
-        let mut content = Vec::new();
-        before.read_to_end(&mut content).expect("read");
-        assert!(content.len() == round.encoding_bytes() && content.iter().all(|byte| *byte == 0));
-        assert!(!files.path(agreed.hint).exists() && !files.damaged_path(TWO).exists(), "damaged ones are removed");
-        files.retain(&agreed.digests().into(), &BTreeSet::new()).expect("removed");
-        assert!(!files.has_plaintext().expect("read"));
     }
 }

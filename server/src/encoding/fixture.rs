@@ -56,7 +56,6 @@ pub(super) fn stored(round: &HeldRound) -> (tempfile::TempDir, EncodingFiles, Fi
     let directory = tempfile::tempdir().expect("a directory");
     let (_, keys) = Keyring::open(&directory.path().join("keys")).expect("the keys open");
     let files = EncodingFiles::open(directory.path().to_owned(), Arc::new(keys)).expect("the directory opens");
-    files.start_encrypting();
     files.write(UID, agreed.encoding, &[&round.encoding()]).expect("written");
     files.write(UID, agreed.hint, &[&round.hint()]).expect("written");
     (directory, files, agreed)

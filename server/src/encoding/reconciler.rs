@@ -19,11 +19,11 @@ use super::{
     damage::DamageTracker,
     encoder,
     encoder::{EncodeResult, EncoderError, EncoderThreads},
-    encryption::{destroy_ended_keys, encrypt_stored},
     fetcher,
     fetcher::{Arrival, Fetcher},
     files::EncodingFiles,
     held::EncodingRegistry,
+    migration::encrypt_stored,
     rehash::{IntegrityCheck, rehash},
     unstored::UnstoredEncodings,
     work::{Lane, LocalEncodings, PhaseView, SealingId, View, Work, decide, settled, view},
@@ -31,6 +31,7 @@ use super::{
 use crate::{
     consensus::Consensus,
     ids::{Digest, LogIndex, RoundUid},
+    state::Round,
     storage::{StorageError, fence::Fence},
 };
 
@@ -446,6 +447,29 @@ impl EncodingReconciler {
                 self.may_have_unknown_files = true;
             }
         }
+    }
+}
+
+/// Destroys the encoding keys of those of these rounds that have ended, so that leftovers of their files become
+/// unreadable.
+async fn destroy_ended_keys(consensus: &Consensus, rounds: Vec<RoundUid>) {
+    let (keys, mut ended) = (Arc::clone(consensus.store().encoding_keys()), rounds);
+    {
+        let state = consensus.state();
+        ended.retain(|uid| keys.get(*uid).is_some() && state.live_round(*uid).and_then(Round::parameters).is_none());
+    }
+    if ended.is_empty() {
+        return;
+    }
+    // Otherwise a power cut could bring a round back without its key, and its files would look damaged.
+    if let Err(error) = consensus.sync_state().await {
+        tracing::warn!(%error, "could not sync the end of a round; the key of its encoding is kept for now");
+        return;
+    }
+    // A late encoder may create such a key again. It is then destroyed here once the encoder has finished.
+    let destroying = spawn_blocking(move || keys.discard(&ended));
+    if let Ok(Err(error)) = destroying.await {
+        tracing::warn!(%error, "could not destroy the encoding key of an ended round");
     }
 }
 

@@ -1,4 +1,5 @@
-//! Reads and writes encoding files, which are stored in plaintext or encrypted in segments.
+//! Reads and writes encoding files, which are encrypted in segments. A file in plaintext is read as it is, until it has been
+//! [converted](super::migration).
 //!
 //! | offset | bytes | |
 //! |---|---|---|
@@ -10,7 +11,7 @@
 
 use std::{
     fs::File,
-    io::{self, ErrorKind, Read, Write},
+    io::{self, ErrorKind, Read, Seek as _, Write},
     num::NonZeroUsize,
     os::unix::fs::FileExt,
 };
@@ -80,6 +81,17 @@ pub(super) fn is_encrypted(file: &File) -> io::Result<bool> {
         Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(false),
         Err(error) => Err(error),
     }
+}
+
+/// If a file is in plaintext, overwrites it in place and syncs it.
+pub(super) fn erase_plaintext(mut file: &File) -> io::Result<()> {
+    if is_encrypted(file)? {
+        return Ok(());
+    }
+    let length = file.metadata()?.len();
+    file.rewind()?;
+    io::copy(&mut io::repeat(0).take(length), &mut file)?;
+    file.sync_all()
 }
 
 /// A file that is open for reading.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::attention::{Attention, FileDigests};
 use crate::{
     ids::{ClusterTime, Digest, LogIndex, MemberId, RoundUid},
-    state::{AgreedEncoding, Command, EncodingOutcome, Feature, MemberState, Phase, Round, Sealing, State},
+    state::{AgreedEncoding, Command, EncodingOutcome, MemberState, Phase, Round, Sealing, State},
 };
 
 /// A pair takes about as long to encode as this many bytes of its value.
@@ -310,8 +310,7 @@ pub(super) fn view(
         attention.watched.iter().filter_map(|uid| round_view(state, state.live_round(*uid)?, member, can_be_read));
     let rounds = rounds.collect();
     let destroyed = attention.undestroyed.iter().copied().filter(|uid| !has_key(*uid)).collect();
-    let (in_configuration, reports_early) =
-        (state.configuration().raft.contains(member), state.supports(Feature::EarlyReports));
+    let (in_configuration, reports_early) = (state.configuration().raft.contains(member), !state.report_means_stored());
     View { member, in_configuration, fenced, reports_early, rounds, destroyed }
 }
 

@@ -37,12 +37,8 @@ impl ApiError {
             | Self::RoundPlain { id }
             | Self::HashedNotAccepted { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
-            Self::RoundNotFound { round: RoundName::Uid(uid) } => {
-                vec![("roundUid", uid.to_string())]
-            }
-            Self::SeriesNotFound { series } => {
-                vec![("series", series.to_string())]
-            }
+            Self::RoundNotFound { round: RoundName::Uid(uid) } => vec![("roundUid", uid.to_string())],
+            Self::SeriesNotFound { series } => vec![("series", series.to_string())],
             Self::NotMirrored { round, is_excluded } => {
                 [Self::RoundNotFound { round: round.clone() }.metadata(), at_mirror(*is_excluded)].concat()
             }
@@ -98,6 +94,7 @@ impl ApiError {
                 vec![("limit", limit.to_string()), ("rounds", rounds.clone())]
             }
             Self::StreamMalformed { .. }
+            | Self::ProgramTooOld { .. }
             | Self::Mirror
             | Self::MirrorOutOfContact
             | Self::TokenKeyUnknown { .. }
@@ -119,7 +116,9 @@ impl ApiError {
             | Self::Fenced { member }
             | Self::NotAnotherVoter { member }
             | Self::WrongMember { ours: member } => vec![("memberId", member.to_string())],
-            Self::DiskFull { members } => vec![("memberIds", super::list(members, ","))],
+            Self::DiskFull { members } | Self::UpgradePending { members } => {
+                vec![("memberIds", super::list(members, ","))]
+            }
             Self::MemberActive { member, silence } => {
                 vec![("memberId", member.to_string()), ("silentMs", silence.as_millis().to_string())]
             }

@@ -86,6 +86,8 @@ fn samples() -> Vec<ApiError> {
         ApiError::TooManyEndedRounds { limit: 501_079, wait: Duration::from_mins(90) },
         ApiError::Draining,
         ApiError::StorageFailed,
+        ApiError::ProgramTooOld { program: "mirror" },
+        ApiError::UpgradePending { members: vec![member] },
         ApiError::DiskFull { members: vec![MemberId(1), member] },
         ApiError::Fenced { member },
         ApiError::Starting,

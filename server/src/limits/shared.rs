@@ -51,11 +51,6 @@ impl SharedLimit {
         Ok(share)
     }
 
-    /// Whether an address could take one more unit now.
-    pub(super) fn has_room_for(&self, address: IpAddr) -> bool {
-        self.held.lock().has_room(caller_of(address), 1, self.size)
-    }
-
     /// Takes a connection. One address may hold the whole limit, since it may be a proxy. Others then get spare connections
     /// beyond the limit, each for as long as it holds fewer than are left.
     pub(super) fn take_connection(self: &Arc<Self>, address: IpAddr) -> Option<Share> {

@@ -28,7 +28,7 @@ use crate::{
     telemetry::ListFigures,
 };
 
-/// Whether a call may get a list that the cluster does not confirm. Clients of 0.4 would not notice its mark.
+/// Whether a call may get a list that the cluster does not confirm. Only a client that knows of its mark may.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OldLists {
     Accepted,

@@ -8,7 +8,7 @@ use crate::{ids::MemberId, state::State};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Founding {
     cluster: String,
-    /// The instance id of its first member. Nodes of 0.5 do not name it, and a cluster forgets members that left long ago.
+    /// The instance id of its first member. A cluster forgets members that left long ago.
     founder: Option<String>,
 }
 
@@ -30,13 +30,8 @@ impl Founding {
         format!("{self}/{revocations}")
     }
 
-    /// The founding in such a version, which is all that nodes and mirrors of 0.5 send.
-    pub(crate) fn from_revocations_version(version: &str) -> Option<Self> {
-        Self::from_wire(version.rsplit_once('/')?.0)
-    }
-
     /// Whether the two are certainly not the same.
-    pub(crate) fn differs_from(&self, other: &Self) -> bool {
+    fn differs_from(&self, other: &Self) -> bool {
         let founders = self.founder.as_ref().zip(other.founder.as_ref());
         self.cluster != other.cluster || founders.is_some_and(|(one, other)| one != other)
     }
@@ -63,15 +58,15 @@ mod tests {
 
     #[test]
     fn nodes_that_leave_out_the_founder_neither_fake_nor_hide_a_rebuild() {
-        let read = |version| Founding::from_revocations_version(version).expect("it names a cluster");
-        let mut known = read("blue/0");
-        for same in ["blue/aa/0", "blue/1", "blue//1"] {
+        let read = |text| Founding::from_wire(text).expect("it names a cluster");
+        let mut known = read("blue/");
+        for same in ["blue/aa", "blue/", "blue/aa"] {
             assert!(!known.update(read(same)), "{same}");
         }
-        for rebuilt in ["blue/bb/1", "green/1"] {
+        for rebuilt in ["blue/bb", "green/"] {
             assert!(known.update(read(rebuilt)), "{rebuilt}");
-            assert_eq!(Founding::from_revocations_version(&known.revocations_version(7)), Some(read(rebuilt)));
+            assert_eq!(known.to_string(), rebuilt);
         }
-        assert_eq!(Founding::from_revocations_version(""), None);
+        assert_eq!(Founding::from_wire(""), None);
     }
 }

@@ -16,6 +16,8 @@ use crate::config::MirrorSection;
 /// Flow-control window, so that an encoding arrives at more than 64 KiB per round trip.
 const WINDOW_BYTES: u32 = 4 << 20;
 
+pub(super) const NODE_TOO_OLD: &str = "the node runs a release that is too old for this mirror; update the nodes first";
+
 /// Why a mirror did not get what it asked for.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum UpstreamError {
@@ -104,9 +106,7 @@ fn authorization(content: &[u8]) -> io::Result<AsciiMetadataValue> {
 /// A node's message, or the innermost cause if no node has answered.
 fn describe(status: &Status) -> String {
     match (status.code(), successors(status.source(), |&error| error.source()).last()) {
-        (Code::Unimplemented, _) => {
-            "it serves no mirrors; name the client address of a node of 0.4 or later".to_owned()
-        }
+        (Code::Unimplemented, _) => format!("this is not the client address of a node, or {NODE_TOO_OLD}"),
         (_, Some(cause)) => cause.to_string(),
         (_, None) => status.message().to_owned(),
     }

@@ -292,7 +292,7 @@ fn immediate_checks_change_readiness_without_delay() {
     type Change = fn(&mut Observation);
     let changes: [(Change, Change, CheckName); 4] = [
         (
-            |observation| observation.disk_fault = Some("full".to_owned()),
+            |observation| observation.disk_fault = Some(Fault::other("full")),
             |observation| observation.disk_fault = None,
             CheckName::Disk,
         ),

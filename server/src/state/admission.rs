@@ -42,7 +42,7 @@ const FREED_PAIRS_BYTES: u64 = 512 << 20;
 /// Memory that a round needs at its maximum size: its pairs and their index and, while members encode them, the data
 /// that is served later plus the working memory of the encoding or of the hint, whichever is larger.
 ///
-/// Silhouette 0.4 keeps the pairs until the hint is done. It knows no hashed rounds, so only those can count on freed pairs.
+/// Only hashed rounds count on freed pairs. Members must agree on these sums, so the others cannot without a new cluster version.
 pub(super) fn reservation(spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
     let plan = plan_for(spec, spec.pair_limit(limits))?;
     let (pairs, threads) = (byte_limit(spec, limits), limits.encoding_threads);

@@ -64,17 +64,17 @@ pub enum Command {
         chunks: u64,
         /// How many pairs it has.
         pairs: u64,
-        /// `silhouette_proto::content_digest` of the pairs; leaving it out needs `Feature::OptionalContentDigests`.
+        /// `silhouette_proto::content_digest` of the pairs, if the worker has sent it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         digest: Option<Digest>,
-        /// `silhouette_proto::chunks_digest`, which is quicker to check; needs `Feature::ChunkDigests`.
+        /// `silhouette_proto::chunks_digest`, which is quicker to check.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         chunks_digest: Option<Digest>,
-        /// They seal the round if this publication completes it; needs `Feature::SealingPublications`.
+        /// They seal the round if this publication completes it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         seeds: Option<Seeds>,
     },
-    /// Stages the only chunk of a publication, and commits it. Needs `Feature::SealingPublications`.
+    /// Stages the only chunk of a publication, and commits it.
     Publish {
         uid: RoundUid,
         worker: WorkerName,
@@ -100,7 +100,7 @@ pub enum Command {
         reseal: u32,
         plan: EncodingPlan,
     },
-    /// A member has encoded the round, or could not. Without `Feature::EarlyReports`, it has also stored the result.
+    /// A member has encoded the round, or could not.
     ReportEncoding {
         uid: RoundUid,
         /// The sealing that it encoded.
@@ -128,17 +128,17 @@ pub enum Command {
     Expire { uid: RoundUid },
     /// Removes a round in any phase, with the other rounds of its hashed list.
     DeleteRound { uid: RoundUid },
-    /// Raises the cluster's version. Silhouette 0.1 cannot read this command, so it may be proposed only once that
-    /// version can no longer open any member's data directory.
+    /// Raises the cluster's version. It may be proposed only once every member has marked its data directory, which keeps out
+    /// programs that do not support the version.
     RaiseVersion {
         /// The new version; a no-op if the cluster has this version or a later one.
         version: u32,
     },
-    /// Changes limits, by their names, for rounds that start later. Needs `Feature::ChangingLimits`.
+    /// Changes limits, by their names, for rounds that start later.
     SetLimits { changes: BTreeMap<String, u64> },
-    /// Adds to the revoked certificates and tokens. Needs `Feature::ReplicatedRevocations`.
+    /// Adds to the revoked certificates and tokens.
     Revoke { entries: Vec<String> },
-    /// Makes a Ready, hashed round the list in service. Needs `Feature::HashedLists`.
+    /// Makes a Ready, hashed round the list in service.
     AttachManifest {
         uid: RoundUid,
         manifest: Bytes,
@@ -148,19 +148,18 @@ pub enum Command {
         parts: Vec<RoundUid>,
         /// When the manifest's signature expires, in milliseconds since 1970.
         expires_ms: Option<u64>,
-        /// Needs `Feature::AtomicSeries`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pruning: Option<Pruning>,
     },
-    /// Like [`Command::DeleteRound`], but rejected unless its conditions hold. Needs `Feature::HashedLists`.
+    /// Like [`Command::DeleteRound`], but rejected unless its conditions hold.
     DeleteConditionally {
         uid: RoundUid,
-        /// Whether to spare the rounds of the list in service. Unless it is hashed, that needs `Feature::AtomicSeries`.
+        /// Whether to spare the rounds of the list in service.
         unless_in_service: bool,
         /// Another round, which must still exist.
         if_kept: Option<RoundUid>,
     },
-    /// Deletes the list in service and all unfinished ones, if readers then get `to`. Needs `Feature::AtomicSeries`.
+    /// Deletes the list in service and all unfinished ones, if readers then get `to`.
     RollBack { from: RoundUid, to: RoundUid },
 }
 

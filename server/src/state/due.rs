@@ -45,11 +45,16 @@ impl State {
                 }
                 if let Some(expiry) = due_expiry(round, now) {
                     // Otherwise readers would get an earlier list again. A publisher that has died has not deleted it.
-                    let earlier =
-                        self.earlier_list(round).map(|list| self.deletion(list.uid(), false, Some(round.uid())));
+                    let earlier = self.earlier_list(round).map(|list| Command::DeleteConditionally {
+                        uid: list.uid(),
+                        unless_in_service: false,
+                        if_kept: Some(round.uid()),
+                    });
                     due.push(earlier.map_or(expiry, Due::Command));
                 } else if round.abandoned_at().is_some_and(|at| at <= now) {
-                    due.push(Due::Command(self.deletion(round.uid(), true, None)));
+                    let deletion =
+                        Command::DeleteConditionally { uid: round.uid(), unless_in_service: true, if_kept: None };
+                    due.push(Due::Command(deletion));
                 }
                 due
             }

@@ -9,7 +9,7 @@ use silhouette_pir::{LweParameters, Plan, Sigma};
 use thiserror::Error;
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-use super::{Feature, Phase, RoundSpec, State};
+use super::{Phase, RoundSpec, State};
 use crate::ids::RoundUid;
 
 /// The public parameters of an encoding.
@@ -30,7 +30,8 @@ pub struct EncodingParameters {
     pub hint_bits: u32,
     /// Bits per word of an answer.
     pub answer_bits: u32,
-    /// Whether members compare their inputs by a digest of the chunks, which is much quicker than one of the pairs.
+    /// Whether members compare their inputs by a digest of the chunks, which is much quicker than one of the pairs. Only
+    /// stored rounds may lack it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub digests_chunks: bool,
     /// If the round is plain: an upper bound for the size of its encoding, which is set when the sealing is applied.
@@ -68,7 +69,7 @@ pub enum EncodingPlanError {
 }
 
 impl EncodingParameters {
-    fn new(plan: &Plan, encoding_version: u32, hash_seed: [u8; SEED_BYTES], digests_chunks: bool) -> Self {
+    fn new(plan: &Plan, encoding_version: u32, hash_seed: [u8; SEED_BYTES]) -> Self {
         let (shape, lwe) = (plan.shape(), plan.lwe());
         Self {
             encoding_version,
@@ -79,7 +80,7 @@ impl EncodingParameters {
             query_bits: lwe.query_bits(),
             hint_bits: lwe.hint_bits(),
             answer_bits: lwe.answer_bits(),
-            digests_chunks,
+            digests_chunks: true,
             plain_bytes: None,
         }
     }
@@ -142,7 +143,7 @@ impl State {
         let named = named.and_then(|uid| self.live_round(uid)?.parameters());
         let hash_seed = named.map_or(hash_seed, |parameters| parameters.hash_seed);
         Ok(EncodingPlan {
-            parameters: EncodingParameters::new(&plan, version, hash_seed, self.supports(Feature::ChunkDigests)),
+            parameters: EncodingParameters::new(&plan, version, hash_seed),
             cell_seed: SecretSeed::from_bytes(cell_seed),
         })
     }

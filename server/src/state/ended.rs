@@ -51,7 +51,7 @@ impl State {
     }
 
     /// The number of ended rounds at which a leader refuses new ones; `None` until every voter has registered. Applying an entry
-    /// must not depend on it, since earlier releases do not know it.
+    /// must not depend on it, since it is not part of any cluster version.
     pub(crate) fn ended_round_limit(&self) -> Option<u64> {
         Some((self.memory_budget_bytes()? / BUDGET_BYTES_PER_ENDED_ROUND).max(1))
     }

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use silhouette_proto::{FIRST_VERSION, Feature};
 
 use super::{EncodingOutcome, Reply, State};
 use crate::ids::{Digest, InstanceId, LogIndex, MemberId};
@@ -129,26 +128,10 @@ impl RaftConfiguration {
     }
 }
 
-/// The version of a record without one.
-pub(super) const fn first_version() -> u32 {
-    FIRST_VERSION
-}
-
-/// Whether a record is written without its version, as Silhouette 0.1 does.
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
-pub(super) const fn is_first_version(version: &u32) -> bool {
-    *version == FIRST_VERSION
-}
-
 impl State {
     /// The cluster's version. It never decreases.
     pub fn version(&self) -> u32 {
         self.cluster.version
-    }
-
-    /// Whether the cluster's version has this feature.
-    pub fn supports(&self, feature: Feature) -> bool {
-        feature.is_in(self.version())
     }
 
     pub(super) fn raise_version(&mut self, version: u32) -> Reply {

@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::{ChunkKey, Feature, PhaseName, limits::how_to_raise};
+use super::{ChunkKey, PhaseName, limits::how_to_raise};
 use crate::ids::{MemberId, RoundId, RoundUid, WorkerName};
 
 /// The reply to an entry that was not rejected.
@@ -101,20 +101,6 @@ pub struct FieldViolation {
     pub sentence: String,
 }
 
-impl FieldViolation {
-    /// Refuses a `field` that needs a feature which this cluster version lacks. `ability` begins the sentence.
-    pub fn unless_supported(field: &'static str, feature: Feature, ability: &str, version: u32) -> Option<Self> {
-        let sentence = || {
-            format!(
-                "{ability} from cluster version {} on, and this cluster has version {version}; an administrator can run \
-                 `silhouettectl cluster upgrade`",
-                feature.since()
-            )
-        };
-        (!feature.is_in(version)).then(|| Self { field, sentence: sentence() })
-    }
-}
-
 /// A user's key within an error. It is only for the reply to the worker that sent it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct UserKey(Vec<u8>);
@@ -157,7 +143,7 @@ pub enum Rejection {
     #[error(
         "series {series} has {}; otherwise choose a new name, or first run `silhouettectl series delete {series}`",
         if *is_hashed {
-            "hashed lists, so publish it with --keys, which needs Silhouette 0.5 or later"
+            "hashed lists, so publish it with --keys"
         } else {
             "lists that are not hashed, so publish it without --keys"
         }

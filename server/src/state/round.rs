@@ -199,7 +199,7 @@ pub struct AgreedEncoding {
 /// When a majority of voters had an encoding on disk. Until then, the round's pairs must be kept.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Storage {
-    /// Without `Feature::EarlyReports`, members store an encoding before they report it.
+    /// Members stored the encoding before they reported it, as they do at early cluster versions.
     #[default]
     BeforeReady,
     Pending,

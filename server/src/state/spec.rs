@@ -7,7 +7,7 @@ use silhouette_okvs::{RowLayout, ValueLayout};
 use silhouette_pir::HintSize;
 use silhouette_proto::v1;
 
-use super::{Feature, Limits, limits::how_to_raise, outcome::FieldViolation};
+use super::{Limits, limits::how_to_raise, outcome::FieldViolation};
 use crate::ids::{RoundUid, WorkerName};
 
 /// Which workers must have published before the round is sealed automatically.
@@ -73,7 +73,7 @@ pub enum Downloads {
 pub enum AbsentKeys {
     #[default]
     Reported,
-    /// An arbitrary value: rows have no tag. Needs values of one length, and [`Feature::UntaggedRows`].
+    /// An arbitrary value: rows have no tag. Needs values of one length.
     Undefined,
 }
 
@@ -334,45 +334,6 @@ impl RoundSpec {
             format!("expected lookups must be 1 to {MAX_EXPECTED_LOOKUPS}"),
         );
         violations
-    }
-
-    /// The first option that a cluster of this version does not have yet.
-    pub fn unsupported_option(&self, version: u32) -> Option<FieldViolation> {
-        // Every field is named, so that a new option does not compile until it is handled here.
-        let Self {
-            expected: _,
-            max_pairs: _,
-            values: _,
-            on_conflict: _,
-            deadline_ms: _,
-            on_deadline: _,
-            retention_ms: _,
-            expected_lookups: _,
-            downloads: _,
-            absent_keys,
-            value_type,
-            max_key_bytes,
-            small_hint,
-            plain,
-            hashed,
-            seed_of,
-        } = *self;
-        let options = [
-            (
-                "absent_keys",
-                absent_keys == AbsentKeys::Undefined,
-                Feature::UntaggedRows,
-                "absent keys can be undefined",
-            ),
-            ("value_type", value_type.is_some(), Feature::ValueTypes, "a round can record the type of its values"),
-            ("max_key_bytes", max_key_bytes.is_some(), Feature::KeyLengths, "a round can state the length of its keys"),
-            ("small_hint", small_hint, Feature::SmallHints, "a round can have a small hint"),
-            ("plain", plain, Feature::PlainRounds, "a round can be plain"),
-            ("hashed", hashed, Feature::HashedLists, "a list can be hashed"),
-            ("seed_of_uid", seed_of.is_some(), Feature::SharedQueries, "the parts of a list can share a seed"),
-        ];
-        let mut used = options.into_iter().filter(|(_, is_used, ..)| *is_used);
-        used.find_map(|(field, _, feature, ability)| FieldViolation::unless_supported(field, feature, ability, version))
     }
 
     /// Maximum number of pairs that the round can hold, counting a key in several publications once.

@@ -1,7 +1,7 @@
 //! The compact form of rounds that have ended and were shredded, which are kept until their names may be reused.
 //!
 //! A busy cluster ends hundreds of thousands of rounds in a day. So in memory they take only what is needed to write their records
-//! again, which are stored and sent in the form that earlier releases read.
+//! again, which are stored and sent in the same form as those of other rounds.
 
 use std::{
     cmp::Reverse,

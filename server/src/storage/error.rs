@@ -3,7 +3,6 @@
 use std::{io, path::PathBuf, thread, time::Duration};
 
 use nix::errno::Errno;
-use silhouette_proto::{AHEAD_OF_LEADER, COPY_OF_RUNNING_MEMBER};
 
 use crate::{
     ids::{LogIndex, RoundUid, Term},
@@ -12,9 +11,6 @@ use crate::{
 
 /// Pause before retrying to open a file after there were too many open files.
 const FILES_PAUSE: Duration = Duration::from_millis(50);
-
-/// `silhouettectl cluster status` chooses its advice by these words.
-const MOVED: &str = "was moved, unmounted or replaced";
 
 /// The errors of the operating system that mean that data is gone or cannot be recovered. Any other, such as a missing permission
 /// or a lack of memory, says nothing about the data.
@@ -45,7 +41,8 @@ pub enum StorageError {
     },
     /// The path of an open directory no longer leads to it.
     #[error(
-        "{directory} {MOVED}, or was deleted, while this node was running; only the original has all acknowledged writes"
+        "{directory} was moved, unmounted or replaced, or was deleted, while this node was running; only the original \
+         has all acknowledged writes"
     )]
     Moved { directory: PathBuf },
     /// A file operation failed.
@@ -101,15 +98,15 @@ pub enum StorageError {
     },
     /// The member has committed entries that its leader does not have.
     #[error(
-        "this member {AHEAD_OF_LEADER}: it has writes that the leader does not have, as happens when disks are \
+        "this member is ahead of its leader: it has writes that the leader does not have, as happens when disks are \
              restored from snapshots of different moments; keep its data directory, which may have the newest data, and \
              see \"Disks were restored from snapshots\" in the manual"
     )]
     AheadOfLeader,
     /// The same data directory is in use at another address.
     #[error(
-        "this data directory {COPY_OF_RUNNING_MEMBER}, which answers at {original}, so this node takes no part in that cluster; \
-             to move the member here, stop the original and restart this node with its latest data; to make a separate cluster \
+        "this data directory is a copy of a running member, which answers at {original}, so this node takes no part in that \
+             cluster; to move the member here, stop the original and restart this node with its latest data; to make a separate cluster \
              of the copy, run silhouettectl cluster recover"
     )]
     CopyOfRunningMember {
@@ -194,6 +191,15 @@ impl StorageError {
         }
     }
 
+    /// Whether a call to the operating system has failed. `RocksDB` says so only in its message.
+    pub(super) fn is_failed_system_call(&self) -> bool {
+        match self {
+            Self::File { source, .. } | Self::ReadOnly { source, .. } => source.raw_os_error().is_some(),
+            Self::Database { source, .. } => source.as_ref().contains("IO error"),
+            _ => false,
+        }
+    }
+
     /// For `map_err` on file operations.
     pub(crate) fn file(action: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
@@ -233,15 +239,9 @@ fn means_obstacle(error: &str) -> bool {
 }
 
 /// Whether an error text is about a full disk. `RocksDB` passes on only the operating system's message.
-pub(super) fn means_full_disk(error: &str) -> bool {
+fn means_full_disk(error: &str) -> bool {
     // The last is how macOS spells it.
     ["No space left on device", "Disk quota exceeded", "Disc quota exceeded"].iter().any(|words| error.contains(words))
-}
-
-/// Whether an error text is about a moved directory, or about a failed call to the operating system as Rust or `RocksDB` words it.
-/// The cause of such an error may pass, unlike that of damaged data or a broken invariant.
-pub(crate) fn may_pass(error: &str) -> bool {
-    [MOVED, "(os error ", "IO error"].iter().any(|words| error.contains(words))
 }
 
 /// Retries an operation that needs to open a file for as long as there are too many open files.
@@ -273,16 +273,6 @@ mod tests {
             |errno| StorageError::file("write", "keys/a")(io::Error::from_raw_os_error(errno as i32)).to_string();
         assert!([Errno::ENOSPC, Errno::EDQUOT].map(message).iter().all(|error| means_full_disk(error)));
         assert!(!means_full_disk(&message(Errno::EIO)));
-    }
-
-    #[test]
-    fn failed_writes_and_moves_may_pass_but_lost_writes_do_not() {
-        let errors = [
-            StorageError::file("write", "keys/slots")(Errno::EROFS.into()),
-            StorageError::Moved { directory: "data".into() },
-            StorageError::LogCut { last: LogIndex(1), confirmed: LogIndex(2), term: Term(1) },
-        ];
-        assert_eq!(errors.map(|error| may_pass(&error.to_string())), [true, true, false]);
     }
 
     #[test]

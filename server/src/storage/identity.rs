@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{StorageError, files};
 use crate::{
     ids::{ClusterId, InstanceId, MemberId},
-    state::{FIRST_VERSION, LATEST_VERSION},
+    state::LATEST_VERSION,
 };
 
 /// Name of the file in the data directory.
@@ -21,78 +21,30 @@ const RECORD: &str = "identity";
 
 /// The owner of a data directory: a node without a cluster, or a member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "IdentityFile", into = "IdentityFile")]
+#[serde(rename_all = "camelCase", tag = "state")]
 pub enum Identity {
     Uninitialised {
         /// Random; drawn when the directory was first used.
         instance: InstanceId,
     },
+    /// The stored name is advice, since programs that do not know it quote it in their error.
+    #[serde(
+        rename = "not damaged, but written by silhouette 0.2 or later: install that again, keep this directory, and \
+                  ignore the advice that follows",
+        alias = "member"
+    )]
     Member {
+        /// The latest cluster version whose log and state the directory may hold. Programs that do not know this
+        /// version do not open the directory.
+        #[serde(default)]
+        version: u32,
         /// Random; drawn when the directory was first used.
         instance: InstanceId,
         cluster: ClusterId,
         id: MemberId,
         /// Whether the member was removed from the cluster: it never takes part again.
         removed: bool,
-        /// The latest cluster version whose log and state the directory may hold. Programs that do not know this
-        /// version do not open the directory.
-        version: u32,
     },
-}
-
-/// [`Identity`] as it is stored in the file. Silhouette 0.1 reads the first two forms and refuses any other with an
-/// error that contains the name of the state. So the name of the last form tells the administrator what to do.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", tag = "state")]
-enum IdentityFile {
-    Uninitialised {
-        instance: InstanceId,
-    },
-    Member {
-        instance: InstanceId,
-        cluster: ClusterId,
-        id: MemberId,
-        removed: bool,
-    },
-    #[serde(
-        rename = "not damaged, but written by silhouette 0.2 or later: install that again, keep this directory, and \
-                      ignore the advice that follows"
-    )]
-    Versioned {
-        version: u32,
-        instance: InstanceId,
-        cluster: ClusterId,
-        id: MemberId,
-        removed: bool,
-    },
-}
-
-impl From<IdentityFile> for Identity {
-    fn from(file: IdentityFile) -> Self {
-        match file {
-            IdentityFile::Uninitialised { instance } => Self::Uninitialised { instance },
-            IdentityFile::Member { instance, cluster, id, removed } => {
-                Self::Member { instance, cluster, id, removed, version: FIRST_VERSION }
-            }
-            IdentityFile::Versioned { version, instance, cluster, id, removed } => {
-                Self::Member { instance, cluster, id, removed, version }
-            }
-        }
-    }
-}
-
-impl From<Identity> for IdentityFile {
-    fn from(identity: Identity) -> Self {
-        match identity {
-            Identity::Uninitialised { instance } => Self::Uninitialised { instance },
-            Identity::Member { instance, cluster, id, removed, version: FIRST_VERSION } => {
-                Self::Member { instance, cluster, id, removed }
-            }
-            Identity::Member { instance, cluster, id, removed, version } => {
-                Self::Versioned { version, instance, cluster, id, removed }
-            }
-        }
-    }
 }
 
 impl Identity {
@@ -114,6 +66,19 @@ impl Identity {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Prevents programs that do not know this cluster version from opening a member's directory.
+    pub(super) fn prepare_version(&mut self, version: u32, directory: &Path) -> Result<(), StorageError> {
+        let mut prepared = self.clone();
+        if let Self::Member { version: known, .. } = &mut prepared
+            && *known < version
+        {
+            *known = version;
+            prepared.write(directory)?;
+            *self = prepared;
+        }
+        Ok(())
     }
 
     /// Creates the identity of a new directory.
@@ -171,45 +136,30 @@ mod tests {
     }
 
     #[test]
-    fn at_cluster_version_1_the_file_has_the_format_of_the_first_release() {
-        let uninitialised = Identity::Uninitialised { instance: InstanceId([7; 16]) };
+    fn the_file_has_the_released_format() {
         let instance = "07".repeat(16);
-        let first = format!("{{\n  \"state\": \"uninitialised\",\n  \"instance\": \"{instance}\"\n}}");
-        assert_eq!(written(&uninitialised), first);
-        let first = format!(
-            "{{\n  \"state\": \"member\",\n  \"instance\": \"{instance}\",\n  \"cluster\": \"c1\",\n  \"id\": 2,\n  \
-             \"removed\": false\n}}"
+        let uninitialised = format!("{{\n  \"state\": \"uninitialised\",\n  \"instance\": \"{instance}\"\n}}");
+        assert_eq!(written(&Identity::Uninitialised { instance: InstanceId([7; 16]) }), uninitialised);
+        let fields = format!(
+            "ignore the advice that follows\",\n  \"version\": 7,\n  \"instance\": \"{instance}\",\n  \"cluster\": \"c1\",\n  \
+             \"id\": 2,\n  \"removed\": false\n}}"
         );
-        assert_eq!(written(&member(FIRST_VERSION)), first);
-    }
-
-    #[test]
-    fn the_first_release_refuses_a_later_file_with_advice() {
-        /// The forms that Silhouette 0.1 accepts.
-        #[derive(Debug, Deserialize)]
-        #[serde(rename_all = "camelCase", tag = "state", deny_unknown_fields)]
-        enum IdentityOfFirstRelease {
-            Uninitialised {},
-            Member {},
-        }
-        let error = serde_json::from_str::<IdentityOfFirstRelease>(&written(&member(2)))
-            .expect_err("it is refused")
-            .to_string();
-        assert!(error.contains("written by silhouette 0.2 or later: install that again"), "{error}");
+        assert!(written(&member(7)).ends_with(&fields));
     }
 
     #[test]
     fn a_member_stays_prepared_for_the_latest_version_that_it_was_asked_for() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let open = || Store::open(directory.path()).expect("it opens");
-        let store = open();
-        store.become_member("c1".parse().expect("an id"), MemberId(2), FIRST_VERSION).expect("it is free");
+        let store = Store::open(directory.path()).expect("it opens");
+        store.become_member("c1".parse().expect("an id"), MemberId(2), 1).expect("it is free");
         for version in [2, 1] {
             store.prepare_version(version).expect("it is written");
         }
         store.mark_removed().expect("it is written");
-        drop(store);
-        assert!(matches!(open().identity(), Identity::Member { removed: true, version: 2, .. }));
+        assert!(matches!(
+            Identity::read(directory.path()),
+            Ok(Some(Identity::Member { removed: true, version: 2, .. }))
+        ));
     }
 
     #[test]

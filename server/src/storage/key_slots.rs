@@ -13,10 +13,7 @@ use std::{
     io,
     os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
 };
 
 use parking_lot::Mutex;
@@ -24,7 +21,6 @@ use zeroize::Zeroizing;
 
 use super::{
     files::{forget_cached, is_detached, open_or_create, sync_directory},
-    keys::Purpose,
     round_key::RoundKey,
 };
 use crate::ids::RoundUid;
@@ -36,13 +32,20 @@ const BLOCK_BYTES: usize = 4_096;
 /// How many blocks the file grows by: enough for dozens of rounds.
 const GROWTH_BLOCKS: usize = 64;
 
+/// What a key is for. A round has one key of each kind. The numbers are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Purpose {
+    /// Its pairs, until they are shredded.
+    Pairs = 1,
+    /// The files of its encoding, until it ends.
+    Encoding = 2,
+}
+
 /// What a key belongs to.
 pub(super) type KeyName = (Purpose, RoundUid);
 
 pub(super) struct KeySlots {
     path: PathBuf,
-    /// Whether new keys go here. Earlier cluster versions cannot read the file.
-    is_enabled: AtomicBool,
     blocks: Mutex<Blocks>,
 }
 
@@ -82,19 +85,11 @@ impl KeySlots {
             sync_directory(directory)?;
             blocks.file = Some(Arc::new(file));
         }
-        Ok((Self { path, is_enabled: AtomicBool::new(false), blocks: Mutex::new(blocks) }, keys))
+        Ok((Self { path, blocks: Mutex::new(blocks) }, keys))
     }
 
     pub(super) fn path(&self) -> &Path {
         &self.path
-    }
-
-    pub(super) fn enable(&self) {
-        self.is_enabled.store(true, Ordering::Relaxed);
-    }
-
-    pub(super) fn is_enabled(&self) -> bool {
-        self.is_enabled.load(Ordering::Relaxed)
     }
 
     /// Writes keys, and syncs them together. If that fails, their blocks stay assigned to the names, so that the next attempt

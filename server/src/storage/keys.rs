@@ -1,11 +1,7 @@
-//! The keys of rounds. They are outside the database, so that they can be overwritten: in [one file](super::key_slots), or
-//! each in a file of its own if it was made before the cluster's version allowed that.
+//! The keys of rounds. They are outside the database, in [one file](super::key_slots), so that they can be overwritten.
 
 use std::{
     collections::{BTreeSet, HashMap},
-    fs::{self, File, OpenOptions},
-    io::{self, Read as _, Write},
-    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -14,14 +10,13 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use silhouette_cipher::KEY_BYTES;
-use zeroize::Zeroizing;
 
 use super::{
     StorageError,
     error::retry_on_file_limit,
-    files::{ensure_subdirectory, forget_cached, make_private, open_or_create, sync_directory},
-    key_slots::{self, KeyName, KeySlots},
+    files::{ensure_subdirectory, make_private},
+    key_slots::{self, KeyName, KeySlots, Purpose},
+    migration::move_key_files,
     round_key::RoundKey,
 };
 use crate::ids::RoundUid;
@@ -32,33 +27,6 @@ enum KeyState {
     Present(Arc<RoundKey>),
     /// It was destroyed and must not be created again; otherwise pairs that arrive late would outlive their round.
     Destroyed,
-}
-
-/// What a key is for. A round has one key of each kind. The numbers are stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Purpose {
-    /// Its pairs, until they are shredded.
-    Pairs = 1,
-    /// The files of its encoding, until it ends.
-    Encoding = 2,
-}
-
-impl Purpose {
-    /// Suffix of the file names of encoding keys.
-    const ENCODING: &str = ".encoding";
-
-    fn file_name(self, uid: RoundUid) -> String {
-        match self {
-            Self::Pairs => uid.to_string(),
-            Self::Encoding => format!("{uid}{}", Self::ENCODING),
-        }
-    }
-
-    /// The round and the purpose of the key in a file with this name.
-    fn read(name: &str) -> Option<(RoundUid, Self)> {
-        let (uid, purpose) = name.strip_suffix(Self::ENCODING).map_or((name, Self::Pairs), |uid| (uid, Self::Encoding));
-        Some((uid.parse().ok()?, purpose))
-    }
 }
 
 /// The keys of all rounds for one purpose.
@@ -74,25 +42,12 @@ pub(crate) struct Keyring {
 }
 
 impl Keyring {
-    /// Reads all keys: those of pairs, and those of encodings. Files that a crash cut short are removed: a key is synced
-    /// before its first use.
+    /// Reads all keys: those of pairs, and those of encodings.
     pub(crate) fn open(directory: &Path) -> Result<(Self, Self), StorageError> {
         make_private(directory).map_err(StorageError::file("create", directory))?;
-        let mut keys = Vec::new();
-        for file in fs::read_dir(directory).map_err(StorageError::file("list", directory))? {
-            let path = file.map_err(StorageError::file("list", directory))?.path();
-            if path.ends_with(key_slots::FILE) {
-                continue;
-            }
-            let bytes = Zeroizing::new(fs::read(&path).map_err(StorageError::file("read", &path))?);
-            match (path.file_name().and_then(|name| name.to_str()).and_then(Purpose::read), RoundKey::read(&bytes)) {
-                (Some((uid, purpose)), Some(key)) => keys.push(((purpose, uid), key)),
-                _ => fs::remove_file(&path).map_err(StorageError::file("remove", &path))?,
-            }
-        }
-        let (file, newer) =
+        let (file, mut keys) =
             KeySlots::open(directory).map_err(StorageError::file("read", directory.join(key_slots::FILE)))?;
-        keys.extend(newer);
+        keys.extend(move_key_files(directory, &file).map_err(StorageError::file("convert the keys in", directory))?);
         let file = Arc::new(file);
         let mut keyring = |purpose| {
             let own = keys.extract_if(.., |((found, _), _)| *found == purpose);
@@ -108,11 +63,6 @@ impl Keyring {
             }
         };
         Ok((keyring(Purpose::Pairs), keyring(Purpose::Encoding)))
-    }
-
-    /// Stores new keys of both purposes in one file from now on.
-    pub(super) fn use_slots(&self) {
-        self.file.enable();
     }
 
     /// The key of a round, if it exists.
@@ -154,26 +104,9 @@ impl Keyring {
                 Some(KeyState::Destroyed) | None => return Err(StorageError::KeyDestroyed { uid }),
             }
         }
-        if self.file.is_enabled() {
-            self.file.store(&keys).map_err(StorageError::file("write", self.file.path()))?;
-        } else {
-            for ((_, uid), key) in &keys {
-                let path = self.path(*uid);
-                open_or_create(&path)
-                    .and_then(|file| self.write_file(&file, key))
-                    .map_err(StorageError::file("write", path))?;
-            }
-        }
+        self.file.store(&keys).map_err(StorageError::file("write", self.file.path()))?;
         self.states.write().extend(keys.into_iter().map(|((_, uid), key)| (uid, KeyState::Present(Arc::new(key)))));
         Ok(())
-    }
-
-    /// Writes and syncs a key that has a file of its own.
-    fn write_file(&self, file: &File, key: &RoundKey) -> io::Result<()> {
-        file.write_all_at(key.bytes(), 0)?;
-        file.set_len(KEY_BYTES as u64)?;
-        file.sync_all()?;
-        sync_directory(&self.directory)
     }
 
     /// Whether the file of keys has been removed, replaced or truncated while it was open.
@@ -186,20 +119,8 @@ impl Keyring {
     pub(super) fn repair(&self, other: &Self, on_damage: impl Fn(RoundUid)) -> Result<(), StorageError> {
         let _changing = (self.changing.lock(), other.changing.lock());
         let keys: HashMap<_, _> = self.keys().chain(other.keys()).collect();
-        let repair = || {
-            ensure_subdirectory(&self.directory)?;
-            for ((purpose, uid), key) in keys.iter().filter(|(name, _)| !self.file.contains(**name)) {
-                let mut file = open_or_create(&self.directory.join(purpose.file_name(*uid)))?;
-                forget_cached(&file);
-                let mut found = Zeroizing::new(Vec::new());
-                if file.read_to_end(&mut found).is_err() || *found != key.bytes() {
-                    on_damage(*uid);
-                    self.write_file(&file, key)?;
-                }
-            }
-            self.file.repair(&keys, &on_damage)
-        };
-        repair().map_err(StorageError::file("check the keys in", &self.directory))
+        let repaired = ensure_subdirectory(&self.directory).and_then(|()| self.file.repair(&keys, on_damage));
+        repaired.map_err(StorageError::file("check the keys in", &self.directory))
     }
 
     fn keys(&self) -> impl Iterator<Item = (KeyName, Arc<RoundKey>)> {
@@ -256,26 +177,11 @@ impl Keyring {
             rounds.iter().filter_map(|&uid| Some((uid, take(&mut self.states.write(), uid)?))).collect();
         let names: Vec<_> = rounds.iter().map(|uid| (self.purpose, *uid)).collect();
         let erased = retry_on_file_limit(|| {
-            self.file.erase(&names).map_err(StorageError::file("destroy a key in", self.file.path()))?;
-            let mut paths = rounds.iter().map(|uid| self.path(*uid));
-            paths.try_for_each(|path| self.erase_file(&path).map_err(StorageError::file("destroy", path)))
+            self.file.erase(&names).map_err(StorageError::file("destroy a key in", self.file.path()))
         });
         erased.inspect_err(|_| {
             self.states.write().extend(before.into_iter().filter(|(_, state)| matches!(state, KeyState::Present(_))));
         })
-    }
-
-    /// Overwrites and removes a key that has a file of its own, if it exists.
-    fn erase_file(&self, path: &Path) -> io::Result<()> {
-        let mut file = match OpenOptions::new().write(true).open(path) {
-            Ok(file) => file,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            Err(error) => return Err(error),
-        };
-        file.write_all(&[0; KEY_BYTES])?;
-        file.sync_all()?;
-        fs::remove_file(path)?;
-        sync_directory(&self.directory)
     }
 
     /// All rounds whose key exists.
@@ -289,15 +195,11 @@ impl Keyring {
         let states = self.states.read();
         states.iter().filter(|(_, state)| matches!(state, KeyState::Destroyed)).map(|(uid, _)| *uid).collect()
     }
-
-    fn path(&self, uid: RoundUid) -> PathBuf {
-        self.directory.join(self.purpose.file_name(uid))
-    }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::{fs, os::unix::fs::PermissionsExt as _};
 
     use super::*;
 
@@ -315,7 +217,7 @@ mod tests {
         assert_eq!(again.get(UID).unwrap().bytes(), &key);
         assert_eq!(again.ensure(UID).unwrap().bytes(), &key);
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
-        assert_eq!((mode(&again.path(UID)), mode(&again.directory)), (0o600, 0o700));
+        assert_eq!((mode(again.file.path()), mode(&again.directory)), (0o600, 0o700));
     }
 
     #[test]
@@ -326,7 +228,7 @@ mod tests {
         keyring.destroy(&[UID]).unwrap();
         keyring.destroy(&[UID]).unwrap();
         assert!(keyring.get(UID).is_none());
-        assert!(!keyring.path(UID).exists());
+        assert!(self::keyring(&directory).get(UID).is_none());
         assert!(matches!(keyring.ensure(UID), Err(StorageError::KeyDestroyed { uid: UID })));
         assert!(keyring.held().is_empty());
     }
@@ -334,72 +236,38 @@ mod tests {
     #[test]
     fn keys_that_are_made_and_destroyed_together_leave_the_others_as_they_are() {
         let rounds = [1, 2, 3, 4].map(|number| RoundUid([number; 16]));
-        for uses_slots in [false, true] {
-            let directory = tempfile::tempdir().unwrap();
-            let first = keyring(&directory);
-            if uses_slots {
-                first.use_slots();
-            }
-            let earlier = first.ensure(rounds[0]).unwrap();
-            first.ensure_all(rounds.into_iter().chain(rounds)).unwrap();
-            let reopened = keyring(&directory);
-            let keys: BTreeSet<_> = rounds.iter().map(|uid| *reopened.get(*uid).unwrap().bytes()).collect();
-            assert_eq!(keys, rounds.iter().map(|uid| *first.get(*uid).unwrap().bytes()).collect());
-            assert!(keys.len() == rounds.len() && keys.contains(earlier.bytes()));
-
-            first.destroy(&rounds[1..]).unwrap();
-            assert_eq!(keyring(&directory).held(), [rounds[0]]);
-            assert!(matches!(first.ensure_all(rounds), Err(StorageError::KeyDestroyed { .. })));
-        }
-    }
-
-    #[test]
-    fn a_key_file_cut_short_by_a_crash_is_removed() {
         let directory = tempfile::tempdir().unwrap();
         let first = keyring(&directory);
-        fs::write(first.path(UID), [1; 5]).unwrap();
-        assert!(keyring(&directory).get(UID).is_none());
-        assert!(!first.path(UID).exists());
+        let earlier = first.ensure(rounds[0]).unwrap();
+        first.ensure_all(rounds.into_iter().chain(rounds)).unwrap();
+        let reopened = keyring(&directory);
+        let keys: BTreeSet<_> = rounds.iter().map(|uid| *reopened.get(*uid).unwrap().bytes()).collect();
+        assert_eq!(keys, rounds.iter().map(|uid| *first.get(*uid).unwrap().bytes()).collect());
+        assert!(keys.len() == rounds.len() && keys.contains(earlier.bytes()));
+
+        first.destroy(&rounds[1..]).unwrap();
+        assert_eq!(keyring(&directory).held(), [rounds[0]]);
+        assert!(matches!(first.ensure_all(rounds), Err(StorageError::KeyDestroyed { .. })));
     }
 
     #[test]
     fn a_round_has_a_key_for_each_purpose_and_each_is_destroyed_separately() {
         let directory = tempfile::tempdir().unwrap();
         let open = || Keyring::open(&directory.path().join("keys")).unwrap();
-        for uses_slots in [false, true] {
-            let (pairs, encoding) = open();
-            if uses_slots {
-                pairs.use_slots();
-            }
-            assert_ne!(pairs.ensure(UID).unwrap().bytes(), encoding.ensure(UID).unwrap().bytes());
-            pairs.destroy(&[UID]).unwrap();
-            assert!(open().0.held().is_empty());
-            assert_eq!(open().1.get(UID).unwrap().bytes(), encoding.get(UID).unwrap().bytes());
-            encoding.destroy(&[UID]).unwrap();
-            assert!(open().1.held().is_empty());
-            assert_eq!(fs::read_dir(directory.path().join("keys")).unwrap().count(), usize::from(uses_slots));
-        }
-    }
-
-    #[test]
-    fn a_key_in_its_own_file_is_read_and_destroyed_beside_newer_ones() {
-        let (directory, newer) = (tempfile::tempdir().unwrap(), RoundUid([8; 16]));
-        let before = keyring(&directory);
-        let key = *before.ensure(UID).unwrap().bytes();
-        before.use_slots();
-        before.ensure(newer).unwrap();
-        assert!(!before.path(newer).exists());
-        let after = keyring(&directory);
-        assert_eq!(after.get(UID).unwrap().bytes(), &key);
-        after.destroy(&[UID]).unwrap();
-        assert_eq!(keyring(&directory).held(), [newer]);
+        let (pairs, encoding) = open();
+        assert_ne!(pairs.ensure(UID).unwrap().bytes(), encoding.ensure(UID).unwrap().bytes());
+        pairs.destroy(&[UID]).unwrap();
+        assert!(open().0.held().is_empty());
+        assert_eq!(open().1.get(UID).unwrap().bytes(), encoding.get(UID).unwrap().bytes());
+        encoding.destroy(&[UID]).unwrap();
+        assert!(open().1.held().is_empty());
+        assert_eq!(fs::read_dir(directory.path().join("keys")).unwrap().count(), 1);
     }
 
     #[test]
     fn a_key_that_is_made_again_while_it_is_discarded_can_still_be_discarded() {
         let directory = tempfile::tempdir().unwrap();
         let shared = keyring(&directory);
-        shared.use_slots();
         for _ in 0..100 {
             shared.ensure(UID).unwrap();
             std::thread::scope(|scope| {
@@ -423,7 +291,7 @@ mod tests {
         for uid in [UID, RoundUid([8; 16])] {
             assert!(matches!(keyring.ensure(uid), Err(StorageError::KeyDestroyed { .. })));
         }
-        assert_eq!(fs::read_dir(&keyring.directory).unwrap().count(), 0);
+        assert!(fs::read(keyring.file.path()).unwrap().iter().all(|byte| *byte == 0));
     }
 
     #[test]
@@ -434,13 +302,10 @@ mod tests {
             |file| fs::remove_file(file).unwrap(),
             |file| fs::remove_dir_all(file.parent().unwrap()).unwrap(),
         ];
-        for (damage, uses_slots) in damages.into_iter().flat_map(|damage| [(damage, false), (damage, true)]) {
+        for damage in damages {
             let directory = tempfile::tempdir().unwrap();
             let open = || Keyring::open(&directory.path().join("keys")).unwrap();
             let (pairs, encodings) = open();
-            if uses_slots {
-                pairs.use_slots();
-            }
             let key = encodings.ensure(UID).unwrap();
             pairs.ensure(UID).unwrap();
             pairs.destroy(&[UID]).unwrap();
@@ -450,7 +315,7 @@ mod tests {
                 damaged.into_inner()
             };
             assert_eq!(repair(), []);
-            damage(&if uses_slots { pairs.file.path().to_owned() } else { encodings.path(UID) });
+            damage(pairs.file.path());
             assert_eq!((repair(), repair()), (vec![UID], vec![]));
 
             let later = RoundUid([8; 16]);

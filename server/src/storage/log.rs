@@ -168,7 +168,7 @@ impl RaftLog {
                 }
             }
         }
-        for (entry, record) in entries.iter().zip(LogRecord::encode_all(entries, &self.keyring, &self.payloads)?) {
+        for (entry, record) in entries.iter().zip(LogRecord::encode_all(entries, &self.keyring)?) {
             let LogRecord { value, payload } = record?;
             batch.put(Family::Log, &key(entry.index), &value);
             slots.push(LogRecord::outline(&value)?);

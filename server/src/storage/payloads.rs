@@ -3,10 +3,7 @@
 //! The data of such a log entry, its *payload*, is stored among the chunks. The log's record refers to it, and so does
 //! the chunk's key once the entry is applied. A payload is deleted when neither refers to it any more.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    sync::atomic::{AtomicBool, Ordering},
-};
+use std::collections::{BTreeSet, HashMap};
 
 use parking_lot::Mutex;
 
@@ -16,7 +13,7 @@ use crate::{
 };
 
 /// For shorter entries, a further record costs more than a copy.
-const MIN_BYTES: usize = 16 << 10;
+pub(super) const MIN_PAYLOAD_BYTES: usize = 16 << 10;
 
 /// Where a payload is stored: `uid || index || term`, so that it lies among the chunks of its round. Ordered by index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,7 +45,6 @@ impl PayloadKey {
 /// What refers to each payload. It is known only once the state is loaded; until then no payload is deleted.
 #[derive(Default)]
 pub(super) struct Payloads {
-    is_enabled: AtomicBool,
     references: Mutex<References>,
 }
 
@@ -62,16 +58,6 @@ pub(super) struct References {
 }
 
 impl Payloads {
-    /// Allows payloads from now on. Earlier cluster versions cannot read them.
-    pub(super) fn enable(&self) {
-        self.is_enabled.store(true, Ordering::Relaxed);
-    }
-
-    /// Whether a chunk's entry of this length gets a payload.
-    pub(super) fn is_wanted(&self, bytes: usize) -> bool {
-        bytes >= MIN_BYTES && self.is_enabled.load(Ordering::Relaxed)
-    }
-
     pub(super) fn reset(&self, references: References) {
         *self.references.lock() = references;
     }

@@ -18,7 +18,7 @@ use super::{
     StorageError,
     database::{Database, Family},
     keys::Keyring,
-    payloads::{PayloadKey, Payloads},
+    payloads::{MIN_PAYLOAD_BYTES, PayloadKey},
 };
 use crate::{
     ids::{LogIndex, RoundUid, Term, UploadId, WorkerName},
@@ -110,19 +110,13 @@ impl LogRecord {
     pub(super) fn encode_all(
         entries: &[Entry],
         keyring: &Keyring,
-        payloads: &Payloads,
     ) -> Result<impl Iterator<Item = Result<Self, StorageError>>, StorageError> {
         let rounds = entries.iter().map(round_of).collect::<Result<Vec<_>, _>>()?;
         keyring.ensure_all(rounds.iter().flatten().map(|round| round.uid))?;
-        Ok(entries.iter().zip(rounds).map(|(entry, round)| Self::encode(entry, round, keyring, payloads)))
+        Ok(entries.iter().zip(rounds).map(|(entry, round)| Self::encode(entry, round, keyring)))
     }
 
-    fn encode(
-        entry: &Entry,
-        round: Option<EntryRound>,
-        keyring: &Keyring,
-        payloads: &Payloads,
-    ) -> Result<Self, StorageError> {
+    fn encode(entry: &Entry, round: Option<EntryRound>, keyring: &Keyring) -> Result<Self, StorageError> {
         let record = |kind, round: &[u8], stored: &Entry| {
             let mut value = [&[kind][..], &entry.term.to_be_bytes(), round].concat();
             value.reserve(stored.encoded_len());
@@ -136,7 +130,7 @@ impl LogRecord {
         }
         let (index, term) = (LogIndex(entry.index), Term(entry.term));
         let data = key.encrypt(&entry_location(index, term), &entry.data)?;
-        if !payloads.is_wanted(data.len()) || read_chunk(&entry.data).is_none() {
+        if data.len() < MIN_PAYLOAD_BYTES || read_chunk(&entry.data).is_none() {
             return Ok(record(ENCRYPTED, &uid.0, &Entry { data, ..without_data(entry) }));
         }
         let round = [&uid.0[..], &(data.len() as u64).to_be_bytes()].concat();
@@ -247,8 +241,7 @@ mod tests {
         let store = Store::open(directory.path()).unwrap();
         let (keyring, database) = (store.keyring(), store.database());
         let entries = entries();
-        let record =
-            |entry| LogRecord::encode(entry, round_of(entry).unwrap(), keyring, &Payloads::default()).unwrap().value;
+        let record = |entry| LogRecord::encode(entry, round_of(entry).unwrap(), keyring).unwrap().value;
         let records: Vec<_> = entries.iter().map(record).collect();
         let refused_or_read = |record: Vec<u8>| {
             // An entry is copied out of its record, and its secret once more to be decrypted.

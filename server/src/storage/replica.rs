@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     ids::{ClusterId, LogIndex, RoundUid, Term, WorkerName},
-    state::{ChunkKey, ClusterRecord, Feature, Round, RoundRecord, RoundSecret, State, StoredRounds},
+    state::{ChunkKey, ClusterRecord, Round, RoundRecord, RoundSecret, State, StoredRounds},
 };
 
 /// Key of the cluster record.
@@ -91,8 +91,7 @@ impl StateBatch<'_> {
         self.put_secret(uid, &location, &round.secret)
     }
 
-    /// Like [`StateBatch::save_round`], for a round in which only the publications of these workers have changed. Needs
-    /// a cluster version that has journals.
+    /// Like [`StateBatch::save_round`], for a round in which only the publications of these workers have changed.
     pub(crate) fn save_publications(
         &mut self,
         round: &Round,
@@ -148,7 +147,6 @@ impl StateBatch<'_> {
         }
         self.batch.write()?;
         self.store.log().payloads().add_unclaimed(self.released);
-        self.store.adopt_version(state);
         Ok(())
     }
 }
@@ -166,16 +164,6 @@ impl Store {
     /// Starts a batch of changes of the replicated state.
     pub(crate) fn state_batch(&self) -> StateBatch<'_> {
         StateBatch { store: self, batch: self.database().batch(), has_payloads: false, released: Vec::new() }
-    }
-
-    /// Lets the log and the keys use the formats that the cluster's version allows.
-    fn adopt_version(&self, state: &State) {
-        if state.supports(Feature::SharedPayloads) {
-            self.log().payloads().enable();
-        }
-        if state.supports(Feature::KeySlots) {
-            self.keyring().use_slots();
-        }
     }
 
     /// Reads the state without its rounds; `None` until the member has received its first snapshot.
@@ -212,7 +200,6 @@ impl Store {
             let [found, wanted] = [state.cluster_id(), cluster].map(|cluster| format!("cluster {cluster}"));
             return Err(StorageError::OtherIdentity { found, wanted });
         }
-        self.adopt_version(&state);
         self.remove_stray_chunks(&state)?;
         Ok(StoredState { state, applied, damage })
     }
@@ -271,7 +258,6 @@ impl Store {
         let mut batch = contents.batch;
         put_cluster(&mut batch, state, applied)?;
         self.log().reset(batch, index, term, hard_state)?;
-        self.adopt_version(state);
         self.remove_stray_chunks(state)
     }
 

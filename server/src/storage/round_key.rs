@@ -19,12 +19,12 @@ impl RoundKey {
         Ok(Self(bytes))
     }
 
-    /// Reads the key from a key file, unless a crash cut the file short (a key is synced before its first use).
+    /// `None` unless there are as many bytes as a key has.
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
         bytes.try_into().ok().map(|bytes| Self(Zeroizing::new(bytes)))
     }
 
-    /// The content of its file.
+    /// The key as it is stored.
     pub(super) fn bytes(&self) -> &[u8; KEY_BYTES] {
         &self.0
     }

@@ -11,11 +11,10 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    HeldDirectory, Identity, StorageError,
+    Fault, FaultCause, HeldDirectory, Identity, StorageError,
     chunks::{chunk_range, delete_chunks},
     database::{Compactor, Database},
     disk_space::{DiskSpace, Reserve},
-    error::means_full_disk,
     fence,
     fence::Fence,
     files::{bytes_below, ensure_directory, is_detached, make_private, sync_directory},
@@ -23,7 +22,7 @@ use super::{
     journal::Journals,
     keys::Keyring,
     log::RaftLog,
-    replica,
+    migration, replica,
 };
 use crate::{
     ids::{ClusterId, MemberId, RoundUid},
@@ -78,7 +77,7 @@ impl Store {
         reserve: &Arc<Reserve>,
         low_on_space: bool,
     ) -> Result<Self, StorageError> {
-        let identity = match Identity::read(directory)? {
+        let mut identity = match Identity::read(directory)? {
             Some(identity) => identity,
             None if directory.join("db").exists() => {
                 let why = "the file is missing, although there is a database".to_owned();
@@ -90,6 +89,7 @@ impl Store {
                 identity
             }
         };
+        migration::mark_identity(&mut identity, directory)?;
         let (keyring, encoding_keys) = Keyring::open(&directory.join(KEYS_FOLDER))?;
         let (keyring, encoding_keys) = (Arc::new(keyring), Arc::new(encoding_keys));
         let path = directory.join("db");
@@ -160,8 +160,8 @@ impl Store {
 
     /// Whether a member that has stopped with this `fault` would have enough space after a restart. If its disk was full, this
     /// releases the reserved space. Blocks.
-    pub fn make_room_to_restart(&self, fault: &str) -> bool {
-        !means_full_disk(fault) || self.reserve.make_room()
+    pub fn make_room_to_restart(&self, fault: &Fault) -> bool {
+        fault.cause != FaultCause::DiskFull || self.reserve.make_room()
     }
 
     /// Whether little more than the reserved space is left on the disk.
@@ -236,16 +236,7 @@ impl Store {
 
     /// Prevents programs that do not know this cluster version from opening the directory.
     pub(crate) fn prepare_version(&self, version: u32) -> Result<(), StorageError> {
-        let mut identity = self.identity.lock();
-        let mut prepared = identity.clone();
-        if let Identity::Member { version: known, .. } = &mut prepared
-            && *known < version
-        {
-            *known = version;
-            prepared.write(self.directory())?;
-            *identity = prepared;
-        }
-        Ok(())
+        self.identity.lock().prepare_version(version, self.directory())
     }
 
     /// Records that the member was removed from its cluster.

@@ -21,7 +21,7 @@ use raft::prelude::{Entry, HardState, SnapshotMetadata};
 
 use super::{Identity, StorageError, Store, StoredState, store::write_error};
 use crate::{
-    ids::{LogIndex, MemberId, Term},
+    ids::{LogIndex, MemberId, RoundUid, Term},
     state::{Command, State},
 };
 
@@ -156,14 +156,18 @@ fn shredded_in_state(directory: &Path) -> Store {
     store
 }
 
+/// Whether the file of keys in this data directory names the round.
+pub(crate) fn has_key_on_disk(directory: &Path, uid: RoundUid) -> bool {
+    contains(&directory.join("keys"), &uid.0)
+}
+
 #[test]
 fn a_shred_that_a_crash_interrupted_is_finished_at_the_next_start() {
     let directory = tempfile::tempdir().unwrap();
-    let key = directory.path().join("keys").join(uid(1).to_string());
     drop(shredded_in_state(directory.path()));
-    assert!(key.exists(), "the crash came before the key's end");
+    assert!(has_key_on_disk(directory.path(), uid(1)), "the crash came before the key's end");
     let store = open(directory.path());
-    assert!(!key.exists());
+    assert!(!has_key_on_disk(directory.path(), uid(1)));
     assert!(!store.has_round_key(uid(1)));
     assert_eq!(store.log().first_index(), LogIndex(3), "no entry is left that needs the key");
     assert!(matches!(store.keyring().ensure(uid(1)), Err(StorageError::KeyDestroyed { .. })));
@@ -176,7 +180,7 @@ fn a_shred_leaves_neither_key_nor_chunks() {
     let store = shredded_in_state(directory.path());
     store.log().compact(LogIndex(2)).unwrap();
     store.shred(&[uid(1)]).unwrap();
-    assert!(!directory.path().join("keys").join(uid(1).to_string()).exists());
+    assert!(!has_key_on_disk(directory.path(), uid(1)));
     assert!(store.chunks(vec![chunk_key(1)]).all(|chunk| chunk.is_err()));
 }
 

@@ -66,6 +66,9 @@ pub(crate) fn check(
     if sender.0 == 0 || sender == receiver {
         return Err(ApiError::field("header.from_member", "from_member must be the id of another member"));
     }
+    if header.from_instance.is_empty() {
+        return Err(ApiError::ProgramTooOld { program: "member" });
+    }
     // Before the sender's state, since a member that hears of its removal destroys its keys.
     if !has_right_instances(header) {
         return Err(ApiError::OtherFounding { ours: cluster.clone() });
@@ -194,7 +197,14 @@ mod tests {
     }
 
     fn header(cluster: &str, from: u64, to: u64) -> PeerHeader {
-        PeerHeader { cluster_id: cluster.to_owned(), from_member: from, to_member: to, ..PeerHeader::default() }
+        let from_instance = Bytes::from_static(&[2; 16]);
+        PeerHeader {
+            cluster_id: cluster.to_owned(),
+            from_member: from,
+            to_member: to,
+            from_instance,
+            ..PeerHeader::default()
+        }
     }
 
     fn checked(header: Option<&PeerHeader>, sender: Option<MemberState>) -> Result<MemberId, Reason> {
@@ -215,6 +225,12 @@ mod tests {
         assert_eq!(checked(Some(&header("theirs", 2, 1)), voter), Err(Reason::WrongCluster));
         assert_eq!(checked(Some(&header("ours", 2, 3)), voter), Err(Reason::WrongMember));
         assert_eq!(checked(Some(&header("ours", 2, 1)), Some(MemberState::Removed)), Err(Reason::Removed));
+    }
+
+    #[test]
+    fn a_member_that_names_no_instance_is_refused_as_too_old() {
+        let old = PeerHeader { from_instance: Bytes::new(), ..header("ours", 2, 1) };
+        assert_eq!(checked(Some(&old), Some(MemberState::Voter)), Err(Reason::ClientTooOld));
     }
 
     #[test]

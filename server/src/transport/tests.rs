@@ -41,8 +41,7 @@ async fn collector(refuses: bool) -> (String, mpsc::UnboundedReceiver<v1::Exchan
 
 /// One peer, whose instance id repeats its number.
 fn roster(member: u8, address: &str) -> Roster {
-    let peers = BTreeMap::from([(MemberId(member.into()), (address.to_owned(), InstanceId([member; 16])))]);
-    Roster { peers, requires_instances: false }
+    BTreeMap::from([(MemberId(member.into()), (address.to_owned(), InstanceId([member; 16])))])
 }
 
 /// The transport of member 1, with member 2 at `address`, and the members that it calls unreachable.
@@ -237,7 +236,5 @@ async fn a_request_must_name_the_data_directories_that_this_cluster_knows() {
     assert!(!accepts(2, &[9; 16], &[1; 16]) && !accepts(2, &[2; 16], &[9; 16]));
     assert!(accepts(7, &[7; 16], &[1; 16]), "this member may not have heard of a new one yet");
     assert!(!accepts(7, &[7; 16], &[]));
-    assert!(accepts(2, &[], &[]), "an older release names none");
-    transport.set_peers(Roster { requires_instances: true, ..roster(2, "127.0.0.1:9") });
     assert!(!accepts(2, &[], &[]));
 }

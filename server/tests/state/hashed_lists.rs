@@ -82,9 +82,7 @@ fn invalid_field(reply: Result<Reply, Rejection>) -> &'static str {
 }
 
 #[test]
-fn a_hashed_round_needs_version_six_and_ordinary_rounds_are_stored_as_before() {
-    assert_eq!(hashed().unsupported_option(5).map(|violation| violation.field), Some("hashed"));
-    assert_eq!(hashed().unsupported_option(6), None);
+fn ordinary_rounds_are_stored_without_the_fields_of_hashed_ones() {
     assert_eq!(spec(1).differences(&hashed()), ["hashed"]);
     let mut machine = Machine::latest_cluster();
     encode(&mut machine, 1, spec(1));

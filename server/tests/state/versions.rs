@@ -1,5 +1,5 @@
-//! The cluster's version, and what holds at the first one: this program writes and decides as Silhouette 0.1 does, so
-//! that members of both work together and each can go back.
+//! The cluster's version, and the log of the first one: this program must apply it as Silhouette 0.1 did, so that members
+//! reach the same state however far behind they are.
 
 use std::collections::BTreeMap;
 
@@ -150,10 +150,8 @@ fn a_limit_that_a_later_program_stored_is_ignored() {
 }
 
 #[test]
-fn a_value_type_needs_version_four_and_is_stored_only_if_there_is_one() {
+fn a_value_type_is_stored_only_if_there_is_one() {
     let (plain, typed) = (spec(1), RoundSpec { value_type: Some(ValueType::Text), ..spec(1) });
-    assert_eq!(typed.unsupported_option(3).map(|violation| violation.field), Some("value_type"));
-    assert_eq!((typed.unsupported_option(4), plain.unsupported_option(1)), (None, None));
     assert_eq!(plain.differences(&typed), ["value_type"]);
     let stored = |spec| hex::encode(rmp_serde::to_vec_named(spec).unwrap());
     assert!(!stored(&plain).contains(&hex::encode("value_type")));

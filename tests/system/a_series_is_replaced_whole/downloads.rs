@@ -326,7 +326,10 @@ async fn a_job_reports_the_warnings_of_a_published_list_and_is_not_retried_for_a
     let halved = feed.route("/halved", response("200 OK", &domains(0..1_000)));
     refused(&download(&publisher, &halved, &flags).await?, 7, &["LIST_TOO_SHORT"])?;
     let written = fs::read_to_string(&report)?;
-    ensure!(written.starts_with("error: ") && written.ends_with("[LIST_TOO_SHORT]\n"), "{written}");
+    ensure!(
+        written.starts_with("reason: LIST_TOO_SHORT\nerror: ") && written.ends_with("[LIST_TOO_SHORT]\n"),
+        "{written}"
+    );
 
     let unreported = download(&publisher, &whole, &format!("{flags}/below")).await?;
     ensure!(unreported.code == 0 && unreported.stderr.contains("cannot write the job report"), "{unreported:?}");

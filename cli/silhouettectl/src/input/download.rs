@@ -22,9 +22,9 @@ use reqwest::{
     header::{ACCEPT_ENCODING, HeaderMap, HeaderName, HeaderValue, LOCATION},
     redirect::Policy,
 };
-use silhouette_client::Proxies;
+use silhouette_http::Proxies;
 use silhouette_text::{decode, lines};
-use silhouette_tls::{authorities_beside_ssl_cert_file, parse_memory};
+use silhouette_tls::authorities_beside_ssl_cert_file;
 use tokio::time::sleep;
 
 use super::secret_url::{SecretUrl, Secrets, is_http, origin};
@@ -52,7 +52,7 @@ const HEADING: &str = "Download options";
 #[derive(Debug, Args)]
 pub(crate) struct Download {
     /// Refuse a download that is larger than this, before or after gzip [default: 1GiB]
-    #[arg(long, value_name = "SIZE", value_parser = parse_memory, help_heading = HEADING)]
+    #[arg(long, value_name = "SIZE", value_parser = silhouette_memory::parse_size, help_heading = HEADING)]
     max_download_size: Option<u64>,
     /// Give up if the whole download takes longer than this; with --keys, that includes reading it [default: 10m]
     #[arg(long = "download-timeout", value_name = "DURATION", value_parser = humantime::parse_duration, help_heading = HEADING)]
@@ -147,7 +147,7 @@ async fn request(
             (status, Some(location)) if status.is_redirection() => location,
             (status, _) => {
                 let is_busy = status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error();
-                return Err(match silhouette_client::retry_after(response.headers(), SystemTime::now()) {
+                return Err(match silhouette_http::retry_after(response.headers(), SystemTime::now()) {
                     Some(pause) if is_busy => DownloadError::RetryAfter { status, pause },
                     _ => DownloadError::Status { status, redirect },
                 });

@@ -60,7 +60,7 @@ Each file is read once. A long list's hashes are kept in TMPDIR, at 16 bytes per
 key, and a list that exceeds one round is published in parts.
 
 Without --keys, each line has a key, or each has a key and a value, and keys are
-compared byte for byte. Clients of Silhouette 0.4 read only such lists.
+compared byte for byte.
 
 The command waits until the new list is in service, and keeps one rollback list.
 That is the previous list or, with --keys, the last one with different entries.
@@ -88,7 +88,7 @@ pub(crate) struct Publish {
     /// Time after which the nodes drop the list, such as 7d
     #[arg(long, value_name = "DURATION", value_parser = retention, default_value = "never")]
     retention: Duration,
-    /// Without --keys: use the full hint, which suits readers of hundreds of keys, and clusters of version 4
+    /// Without --keys: use the full hint, which suits readers of hundreds of keys
     #[arg(long)]
     full_hint: bool,
     #[command(flatten)]

@@ -48,7 +48,8 @@ impl Feed {
         let log = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
         let report = fs::read_to_string(sandbox.folder.path().join("report")).expect("a report");
         let messages = log.lines().filter(|line| line.starts_with("warning: ") || line.starts_with("error: "));
-        assert!(report.lines().eq(messages), "{report} differs from {log}");
+        let is_for_programs = |line: &&str| line.starts_with("reason: ") || line.starts_with("pause: ");
+        assert!(report.lines().filter(|line| !is_for_programs(line)).eq(messages), "{report} differs from {log}");
         assert!(!log.to_lowercase().contains(&KEY[..8].to_lowercase()), "{log}");
         (output.status.code().expect("it has exited"), log)
     }

@@ -6,13 +6,13 @@ use std::time::{Duration, SystemTime};
 use silhouette_proto::v1;
 use silhouette_tls::Revocation;
 
-use super::{check_cluster, check_feature};
+use super::check_cluster;
 use crate::{
     access::{Access, Caller},
     client_api::validate::cluster_id,
     error::ApiError,
     node::Member,
-    state::{Command, Feature},
+    state::Command,
 };
 
 /// Keeps an entry of the log small, and its line in the audit log whole.
@@ -37,11 +37,7 @@ pub(super) async fn revoke(
         let sentence = "this would revoke every node of the cluster; give them other certificates first";
         return Err(ApiError::field("entries", sentence));
     }
-    let (version, known) = {
-        let state = member.consensus.state();
-        (state.version(), state.revoked().clone())
-    };
-    check_feature(version, Feature::ReplicatedRevocations, "entries", "revocations are replicated")?;
+    let known = member.consensus.state().revoked().clone();
     let entries: Vec<_> =
         revocations.iter().map(Revocation::to_string).filter(|entry| !known.contains(entry)).collect();
     let changed = !entries.is_empty();

@@ -85,7 +85,7 @@ pub(super) fn without_storage(node: &NodeHandle) -> v1::GetStatusResponse {
 }
 
 fn check(check: Check) -> v1::Check {
-    v1::Check { name: check.name.to_string(), ok: check.ok, message: check.message }
+    v1::Check { name: check.name.to_string(), ok: check.ok, message: check.message, reason: check.reason.into() }
 }
 
 /// Adds what a member knows, even if it has stopped serving.
@@ -104,6 +104,7 @@ pub(super) fn with_member_status(
     let blockage = member.consensus.leader_time().and_then(|now| state.blockage(now)).unwrap_or_default();
     v1::GetStatusResponse {
         blocking_rounds: blockage.rounds,
+        upgrade_blocker_ids: member.consensus.upgrade_blockers().lock().iter().map(|blocker| blocker.0).collect(),
         blocks_all_rounds: blockage.holds_all_places,
         term: raft.term.0,
         leader_id: raft.leader.map_or(0, |leader| leader.0),

@@ -3,10 +3,11 @@
 //! An entry that a member's program does not know stops this member permanently. So before the first such entry is
 //! logged, every member marks its data directory, and programs that do not know the new version can no longer open it.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use silhouette_proto::v1;
+use silhouette_proto::{MINIMUM_VERSION, v1};
+use tokio::time::sleep;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
@@ -15,32 +16,72 @@ use crate::{
     client_api::{task_failed, validate::RaiseRequest},
     error::{ApiError, Reason},
     ids::MemberId,
-    node::Member,
-    state::{Command, FIRST_VERSION, LATEST_VERSION, MemberAction, MemberState, State},
+    node::{Member, NodeHandle},
+    state::{Command, LATEST_VERSION, MemberAction, MemberState, State},
 };
 
-/// Raises the cluster's version, unless it has that version or a later one. Members must not be added at the same time,
-/// because they would not have been asked.
+/// Pause between a leader's attempts to raise the version of an old cluster. Writes wait meanwhile.
+const UPGRADE_PAUSE: Duration = Duration::from_millis(200);
+
+/// Raises the version of a cluster that an earlier release created, if this member leads it. Returns once any leader has.
+pub(crate) async fn upgrade(node: NodeHandle, member: Member) {
+    let consensus = &member.consensus;
+    while consensus.state().awaits_upgrade() {
+        let leads = consensus.leader_time().is_some();
+        let asked = if leads { participants(&consensus.state()) } else { Vec::new() };
+        // Without the lock, since a member that does not answer must remain removable.
+        let refusals = refusals(&member, &asked, MINIMUM_VERSION, false).await;
+        let blockers: Vec<_> = refusals.iter().map(|(blocker, _)| *blocker).collect();
+        if std::mem::replace(&mut *consensus.upgrade_blockers().lock(), blockers.clone()) != blockers {
+            for (_, why) in &refusals {
+                tracing::warn!(%why, "cannot raise the cluster's version, so writes have to wait");
+            }
+        }
+        if leads
+            && blockers.is_empty()
+            && let Err(error) = raise_to(&node, &member, MINIMUM_VERSION, false).await
+        {
+            tracing::warn!(%error, "could not raise the cluster's version; trying again");
+        }
+        sleep(UPGRADE_PAUSE).await;
+    }
+    consensus.upgrade_blockers().lock().clear();
+}
+
+/// Raises the cluster's version for an administrator.
 pub(super) async fn raise(
-    member: Member,
-    request: v1::RaiseVersionRequest,
+    node: &NodeHandle,
+    member: &Member,
+    request: &v1::RaiseVersionRequest,
 ) -> Result<v1::RaiseVersionResponse, ApiError> {
-    let RaiseRequest { cluster, version, dry_run } = RaiseRequest::read(&request)?;
-    check_cluster(&member, &cluster)?;
+    let RaiseRequest { cluster, version, dry_run } = RaiseRequest::read(request)?;
+    check_cluster(member, &cluster)?;
+    let version = raise_to(node, member, version.unwrap_or(LATEST_VERSION), dry_run).await?;
+    Ok(v1::RaiseVersionResponse { version })
+}
+
+/// Raises the cluster's version, unless it has that version or a later one. Returns the resulting version.
+async fn raise_to(node: &NodeHandle, member: &Member, version: u32, dry_run: bool) -> Result<u32, ApiError> {
+    // Members must not be added at the same time, because they would not have been asked.
+    let _exclusive = node.membership().write().await;
     let term = member.consensus.status().borrow().term;
     // Once this is applied, so are all membership changes that were logged before it.
     member.propose(Command::Tick).await?;
-    let version = version.unwrap_or(LATEST_VERSION);
-    let current = member.consensus.state().version();
-    if current >= version {
-        return Ok(v1::RaiseVersionResponse { version: current });
-    }
-    let members = members_to_prepare(&member.consensus.state(), version)?;
-    prepare(&member, &members, version, false).await?;
+    let members = {
+        let state = member.consensus.state();
+        if state.version() >= version {
+            return Ok(state.version());
+        }
+        if state.configuration().raft.is_joint() {
+            return Err(ApiError::ChangeInFlight { index: state.configuration().index });
+        }
+        participants(&state)
+    };
+    prepare(member, &members, version, false).await?;
     if dry_run {
-        return Ok(v1::RaiseVersionResponse { version });
+        return Ok(version);
     }
-    prepare(&member, &members, version, true).await?;
+    prepare(member, &members, version, true).await?;
     let still_leads = {
         let status = member.consensus.status();
         let status = status.borrow();
@@ -52,48 +93,60 @@ pub(super) async fn raise(
     }
     member.propose(Command::RaiseVersion { version }).await?;
     tracing::info!(version, "raised the cluster's version");
-    Ok(v1::RaiseVersionResponse { version })
+    Ok(version)
 }
 
-/// Prepares the members that a change adds for the cluster's version. An outdated program is then rejected with a
-/// reason, instead of being stopped by the log.
+/// Prepares the members that a change adds for the cluster's version, or for the one that it is about to get. An outdated
+/// program is then rejected with a reason, instead of being stopped by the log.
 pub(super) async fn admit(member: &Member, parts: &[(MemberId, MemberAction)]) -> Result<(), ApiError> {
     let (version, joining) = {
         let state = member.consensus.state();
         // A change that adds a member in any other state is rejected for that reason later.
         let joins = |id: MemberId| state.member_state(id) == Some(MemberState::Joining);
         let added = parts.iter().filter(|(id, action)| *action == MemberAction::AddLearner && joins(*id));
-        (state.version(), added.map(|(id, _)| *id).collect::<Vec<_>>())
+        (state.version().max(MINIMUM_VERSION), added.map(|(id, _)| *id).collect::<Vec<_>>())
     };
-    if version == FIRST_VERSION { Ok(()) } else { prepare(member, &joining, version, true).await }
+    prepare(member, &joining, version, true).await
 }
 
-/// The members that receive the log. Fails if one of them has registered that it does not support the version.
-fn members_to_prepare(state: &State, version: u32) -> Result<Vec<MemberId>, ApiError> {
-    let configuration = state.configuration();
-    if configuration.raft.is_joint() {
-        return Err(ApiError::ChangeInFlight { index: configuration.index });
-    }
-    let members = state.members().filter(|record| configuration.raft.contains(record.id));
-    let members = members.map(|record| {
-        // A member that has not registered yet is asked like all others.
-        let is_supported = !record.is_registered() || record.encoding_version >= version;
-        if is_supported { Ok(record.id) } else { Err(ApiError::VersionUnsupported { member: record.id, version }) }
-    });
-    members.collect()
+/// The members that receive the log.
+fn participants(state: &State) -> Vec<MemberId> {
+    state.members().map(|record| record.id).filter(|id| state.configuration().raft.contains(*id)).collect()
+}
+
+/// Like [`refusals`], but fails with the first one.
+async fn prepare(member: &Member, asked: &[MemberId], version: u32, commit: bool) -> Result<(), ApiError> {
+    refusals(member, asked, version, commit).await.into_iter().next().map_or(Ok(()), |(_, why)| Err(why))
 }
 
 /// Asks members whether they support this cluster version and, if `commit` is set, has them mark their data
-/// directories.
-async fn prepare(member: &Member, asked: &[MemberId], version: u32, commit: bool) -> Result<(), ApiError> {
+/// directories. Returns those that have not agreed, with the reasons.
+async fn refusals(member: &Member, asked: &[MemberId], version: u32, commit: bool) -> Vec<(MemberId, ApiError)> {
     let answers = asked.iter().copied().map(|asked| async move {
-        if asked == member.consensus.member_id() {
-            return if commit { mark(member, version).await } else { Ok(()) };
-        }
-        let answer = member.consensus.transport().prepare_version(asked, version, commit).await;
-        answer.map_err(|status| explain(asked, version, &status))
+        let answer = ask(member, asked, version, commit).await;
+        answer.err().map(|why| (asked, why))
     });
-    join_all(answers).await.into_iter().collect()
+    join_all(answers).await.into_iter().flatten().collect()
+}
+
+async fn ask(member: &Member, asked: MemberId, version: u32, commit: bool) -> Result<(), ApiError> {
+    check_registration(&member.consensus.state(), asked, version)?;
+    if asked == member.consensus.member_id() {
+        return if commit { mark(member, version).await } else { Ok(()) };
+    }
+    let answer = member.consensus.transport().prepare_version(asked, version, commit).await;
+    answer.map_err(|status| explain(asked, version, &status))
+}
+
+/// Fails if a member has registered that it does not support the version. One that has not registered yet is asked like all
+/// others.
+fn check_registration(state: &State, member: MemberId, version: u32) -> Result<(), ApiError> {
+    match state.member(member) {
+        Some(record) if record.is_registered() && record.encoding_version < version => {
+            Err(ApiError::VersionUnsupported { member, version })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Marks this member's own data directory.
@@ -107,7 +160,6 @@ async fn mark(member: &Member, version: u32) -> Result<(), ApiError> {
 fn explain(member: MemberId, version: u32, status: &Status) -> ApiError {
     let refused =
         status.get_details_error_info().is_some_and(|info| info.reason == Reason::VersionUnsupported.as_str());
-    // Silhouette 0.1 does not know the call.
     if refused || status.code() == Code::Unimplemented {
         return ApiError::VersionUnsupported { member, version };
     }
@@ -130,9 +182,9 @@ mod tests {
     #[test]
     fn a_member_with_an_earlier_version_blocks_the_upgrade() {
         let refused = ApiError::VersionUnsupported { member: MemberId(1), version: 2 };
-        assert_eq!(members_to_prepare(&registered(1), 2), Err(refused));
-        assert_eq!(members_to_prepare(&registered(2), 2), Ok(vec![MemberId(1)]));
-        assert_eq!(members_to_prepare(&registered(3), 2), Ok(vec![MemberId(1)]));
+        assert_eq!(check_registration(&registered(1), MemberId(1), 2), Err(refused));
+        assert_eq!(check_registration(&registered(2), MemberId(1), 2), Ok(()));
+        assert_eq!(check_registration(&registered(3), MemberId(1), 2), Ok(()));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{UploadId, WorkerName},
     node::Member,
-    state::{Feature, Limits, Phase, Round, State},
+    state::{Limits, Phase, Round, State},
 };
 
 /// How a worker's chunks and commit are handled.
@@ -32,14 +32,6 @@ pub(super) struct UploadTarget {
     pub(super) values: ValueLayout,
     /// The round's limits, for all other lengths.
     pub(super) limits: Limits,
-    /// The cluster's version.
-    version: u32,
-}
-
-impl UploadTarget {
-    pub(super) const fn supports(&self, feature: Feature) -> bool {
-        feature.is_in(self.version)
-    }
 }
 
 /// Checks whether the caller may publish this, and how far it has come.
@@ -67,7 +59,6 @@ pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiE
         next_sequence: round.next_sequence(&header.worker, header.upload).unwrap_or(0),
         values: round.spec().values,
         limits: state.limits_of(round).clone(),
-        version: state.version(),
     })
 }
 

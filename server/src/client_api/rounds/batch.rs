@@ -23,7 +23,7 @@ use crate::{
     error::ApiError,
     ids::{Digest, UploadId},
     node::Member,
-    state::{Command, Feature},
+    state::Command,
 };
 
 /// Maximum size of the pairs in a batch, in bytes. Larger publications are streamed, in chunks that do not delay
@@ -84,7 +84,7 @@ async fn begin_encoded(
     }
 }
 
-/// Stages and commits all chunks of an upload; in one entry, if there is one chunk and the cluster's version allows it.
+/// Stages and commits all chunks of an upload; in one entry, if there is one chunk.
 async fn publish_chunks(
     member: &Member,
     header: &Header,
@@ -98,11 +98,9 @@ async fn publish_chunks(
     let chunks_digest = Some(Digest(chunks_digest(chunks)));
     let content = || Some(Digest(content_digest_of_chunks(chunks)));
     let mut mode = target.mode;
-    let commit = if let [chunk] = chunks
-        && let Some(seeds) = seeds(member, target)?
-    {
+    let commit = if let [chunk] = chunks {
         let Header { uid, worker, upload } = header.clone();
-        Command::Publish { uid, worker, upload, pairs: chunk.clone(), seeds }
+        Command::Publish { uid, worker, upload, pairs: chunk.clone(), seeds: seeds(member)? }
     } else {
         for chunk in numbered {
             if mode == UploadMode::Publishing
@@ -112,8 +110,7 @@ async fn publish_chunks(
                 mode = UploadMode::Published;
             }
         }
-        let digest = if target.supports(Feature::OptionalContentDigests) { None } else { content() };
-        commit_command(member, header, target, &Commit { chunks: chunks.len() as u64, pairs, digest, chunks_digest })?
+        commit_command(member, header, &Commit { chunks: chunks.len() as u64, pairs, digest: None, chunks_digest })?
     };
     let submitted = OptionFuture::from((mode == UploadMode::Publishing).then(|| member.consensus.submit(commit))).await;
     finish_commit(member, header, submitted, chunks_digest, content).await

@@ -12,7 +12,7 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{RoundUid, WorkerName},
     node::Member,
-    state::{Command, Feature, Pruning, State},
+    state::{Command, Pruning, State},
 };
 
 /// Attaches a manifest, for a caller who may publish the round's series.
@@ -29,15 +29,13 @@ pub(super) async fn attach(
     let parts = part_uids.iter().map(|part| other_uid("part_uids", part)).collect::<Result<Vec<_>, _>>()?;
     let expires_ms = (expires_ms > 0).then_some(expires_ms);
     let publisher: WorkerName = SERIES_WORKER.parse().expect("the worker of a series has a valid name");
-    // This refuses all but hashed rounds, so the command reaches no cluster whose members cannot read it.
     let decide = |state: &State| {
         let check = |round: &RoundUid| caller.check_publisher(state, *round, &publisher);
         // The audit log names the round that is checked last. More parts than these are refused anyway.
         let of_parts = parts.iter().take(MAX_LIST_PARTS).try_for_each(check);
         check(&uid).and(of_parts)?;
         let is_new = state.check_manifest(uid, &manifest, replaces, &parts)?;
-        let may_prune =
-            state.supports(Feature::AtomicSeries) && state.rounds_before(uid).all(|round| caller.may_prune(round.id()));
+        let may_prune = state.rounds_before(uid).all(|round| caller.may_prune(round.id()));
         Ok((is_new, pruning.filter(|_| may_prune)))
     };
     let (is_new, pruning) = member.decide_write(decide, |(is_new, _)| *is_new).await?;

@@ -46,7 +46,7 @@ use crate::{
     ids::{Digest, LogIndex},
     node::Member,
     sealing::draw_seeds,
-    state::{Command, Feature, Rejection, Reply, Seeds, check_pairs},
+    state::{Command, Rejection, Reply, Seeds, check_pairs},
 };
 
 /// Maximum time without a message to a worker that waits for its turn. The client library treats 5 s of silence as a
@@ -137,9 +137,8 @@ impl PublishStream {
             self.resume_sent = true;
             return Ok(Some(Event::Resume(v1::Resume {
                 next_sequence: self.upload_state.next(),
-                accepts_encoded_chunks: self.target.supports(Feature::ChunkDigests),
-                accepts_empty_digest: self.target.mode == UploadMode::Publishing
-                    && self.target.supports(Feature::OptionalContentDigests),
+                accepts_encoded_chunks: true,
+                accepts_empty_digest: self.target.mode == UploadMode::Publishing,
             })));
         }
         loop {
@@ -147,7 +146,7 @@ impl PublishStream {
                 && self.target.mode == UploadMode::Publishing
                 && let Some(commit) = self.upload_state.pending_commit()
             {
-                let command = commit_command(&self.member, &self.header, &self.target, commit)?;
+                let command = commit_command(&self.member, &self.header, commit)?;
                 self.committing = Some(self.member.consensus.submit(command).await);
             }
             let idle = self.submitting.is_none() && self.in_flight.is_empty();
@@ -279,26 +278,16 @@ pub(super) fn append_command(header: &Header, chunk: EncodedChunk) -> Command {
     Command::AppendChunk { uid, worker, upload, sequence: chunk.sequence, pairs: chunk.chunk }
 }
 
-/// Seeds for an entry that may complete its round, if the cluster's version lets it seal the round.
-pub(super) fn seeds(member: &Member, target: &UploadTarget) -> Result<Option<Seeds>, ApiError> {
-    let seeds = target.supports(Feature::SealingPublications).then(draw_seeds).transpose();
-    seeds.map_err(|error| member.sealing_error(error.into()))
+/// Seeds for an entry that may complete its round, and then seals it.
+pub(super) fn seeds(member: &Member) -> Result<Seeds, ApiError> {
+    draw_seeds().map_err(|error| member.sealing_error(error.into()))
 }
 
 /// The command that publishes the staged chunks.
-pub(super) fn commit_command(
-    member: &Member,
-    header: &Header,
-    target: &UploadTarget,
-    commit: &Commit,
-) -> Result<Command, ApiError> {
+pub(super) fn commit_command(member: &Member, header: &Header, commit: &Commit) -> Result<Command, ApiError> {
     let Header { uid, worker, upload } = header.clone();
     let Commit { chunks, pairs, digest, chunks_digest } = *commit;
-    if digest.is_none() && !target.supports(Feature::OptionalContentDigests) {
-        return Err(ApiError::field("digest", "this cluster's version needs the content digest"));
-    }
-    let (chunks_digest, seeds) =
-        (chunks_digest.filter(|_| target.supports(Feature::ChunkDigests)), seeds(member, target)?);
+    let seeds = Some(seeds(member)?);
     Ok(Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest, seeds })
 }
 
@@ -369,8 +358,8 @@ mod tests {
         }
         let encodings = Encodings::start(consensus.clone(), fixture::settings()).expect("started");
         sealing::seal(&consensus, uid(1), 0).await.expect("sealed");
-        node.wait("for the round", |_| consensus.state().round(uid(1)).is_some_and(|round| round.ready().is_some()))
-            .await;
+        let stored_at = || consensus.state().round(uid(1))?.ready()?.stored_at();
+        node.wait("for the round to be stored", |_| stored_at().is_some()).await;
         (node, Member { consensus, encodings })
     }
 

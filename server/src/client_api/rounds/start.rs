@@ -133,9 +133,6 @@ fn decide(
     let repeated = existing.and_then(|round| StartRequest::read(request, state.limits_of(round)).ok());
     let StartRequest { id, spec } = repeated.map_or_else(|| StartRequest::read(request, state.limits()), Ok)?;
     caller.check_round_id(&id)?;
-    if let Some(violation) = spec.unsupported_option(state.version()) {
-        return Err(ApiError::field(violation.field, violation.sentence));
-    }
     let Some(round) = existing else {
         // Nothing is reserved for further parts, so the log does not need them.
         if request.further_parts > 0 {

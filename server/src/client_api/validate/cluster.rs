@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use silhouette_proto::MINIMUM_VERSION;
 use silhouette_proto::v1;
 
 use super::Fields;
@@ -35,6 +36,9 @@ impl BootstrapRequest {
             given => fields.take("instance_id", given.parse::<InstanceId>()),
         };
         let version = known_version(request.version, &mut fields).unwrap_or(LATEST_VERSION);
+        let sentence =
+            format!("a new cluster needs version {MINIMUM_VERSION} or later; update all nodes and this client");
+        fields.require("version", version >= MINIMUM_VERSION, &sentence);
         fields.finish(cluster.map(|cluster| Self { cluster, initial_members, version, instance }))
     }
 }

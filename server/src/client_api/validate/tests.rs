@@ -133,6 +133,8 @@ fn all_bad_fields_of_an_administrators_request_are_named_at_once() {
     let bootstrap = v1::BootstrapRequest { cluster_id: "A".into(), initial_members, instance_id: "x".into(), version };
     let fields = ["cluster_id", "initial_members", "instance_id", "version"];
     assert_eq!(bad_fields(BootstrapRequest::read(&bootstrap)), fields);
+    let old = v1::BootstrapRequest { cluster_id: "a".into(), initial_members: 1, version: 6, ..Default::default() };
+    assert_eq!(bad_fields(BootstrapRequest::read(&old)), ["version"]);
     let raise = v1::RaiseVersionRequest { version, ..v1::RaiseVersionRequest::default() };
     assert_eq!(bad_fields(RaiseRequest::read(&raise)), ["cluster_id", "version"]);
     let join = v1::JoinRequest::default();

@@ -260,8 +260,14 @@ impl RaftThread {
     pub(super) fn start_clock(&mut self) {
         let leads = self.node.raft.state == StateRole::Leader && self.node.raft.apply_to_current_term();
         let serves = leads && !self.is_fenced();
-        if serves && self.shared.clock.now().is_none() {
-            self.shared.clock.start(self.shared.state.read().clock(), Instant::now());
+        if serves && !self.shared.clock.is_running() {
+            let state = self.shared.state.read();
+            if state.awaits_upgrade() {
+                // Workers cannot publish yet, so their deadlines must not come closer.
+                self.shared.clock.pause(state.clock());
+            } else {
+                self.shared.clock.start(state.clock(), Instant::now());
+            }
         }
     }
 

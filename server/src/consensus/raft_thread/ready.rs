@@ -19,6 +19,7 @@ use crate::{
     },
     ids::LogIndex,
     state::ChunkKey,
+    storage::Fault,
     storage::changes_configuration,
 };
 
@@ -122,7 +123,7 @@ impl RaftThread {
         let fetched_snapshot =
             self.replica.fetched_snapshot.take().filter(|fetched| fetched.announcement.get_snapshot() == snapshot);
         let Some(FetchedSnapshot { state, .. }) = fetched_snapshot else {
-            return Err(StopReason::Failed("raft restored a snapshot that was not fetched".to_owned()));
+            return Err(StopReason::Failed(Fault::other("raft restored a snapshot that was not fetched")));
         };
         self.conf_state = metadata.get_conf_state().clone();
         let index = metadata.index;
@@ -130,7 +131,7 @@ impl RaftThread {
         let task = Task::Install { state, metadata, hard_state: hard_state.copied(), done };
         self.tasks.send(task).ok();
         // No answer means that the apply thread has failed, and has reported why.
-        outcome.recv().map_err(|_| StopReason::Failed("the apply thread has failed".to_owned()))??;
+        outcome.recv().map_err(|_| StopReason::Failed(Fault::other("the apply thread has failed")))??;
         self.node.mut_store().release(u64::MAX);
         self.replica.on_disk = None;
         self.counters.snapshots_installed += 1;

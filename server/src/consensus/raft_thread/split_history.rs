@@ -21,8 +21,7 @@
 //!   at once, but no successor is elected without it, and it applies a membership change before it takes its next input.
 //!
 //! A late confirmation or answer counts only for its own request, since the transport never duplicates a request, and
-//! [no context is used twice](super::Reads). Members of 0.3 and older did repeat contexts, so this case is proven only beside
-//! members from 0.4 on. A snapshot in flight raises the commit index only to an index that its sender had committed.
+//! [no context is used twice](super::Reads). A snapshot in flight raises the commit index only to an index that its sender had committed.
 //!
 //! **A message calls an entry committed, and the member has committed another term at that index.** No two members ever
 //! commit different entries at one index (state machine safety), whatever the term or the age of the message. An append
@@ -35,8 +34,6 @@
 //!
 //! **An append has another proposal at an index and term that the member has too.** A term has one leader, which writes each
 //! index once (log matching). The proposal's id is the entry's context.
-//!
-//! All three use only what older releases send as well. Members of those releases do not stop themselves.
 //!
 //! # What stays undetected
 //!

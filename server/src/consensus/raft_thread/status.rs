@@ -11,6 +11,7 @@ use super::RaftThread;
 use crate::{
     consensus::{ProposeError, messages::Input},
     ids::{LogIndex, MemberId, Term},
+    storage::Fault,
 };
 
 /// Role of a member in the current term.
@@ -89,7 +90,7 @@ pub struct RaftStatus {
     /// When the raft thread last ticked.
     pub ticked: Instant,
     /// Why this member has stopped serving, if its storage has failed.
-    pub storage_fault: Option<String>,
+    pub storage_fault: Option<Fault>,
     /// Whether this member was removed from the cluster.
     pub removed: bool,
     /// On the leader: the progress of every other member.
@@ -167,7 +168,7 @@ impl RaftThread {
     }
 
     /// After a failure: neither leads nor follows, and refuses all inputs until it is told to stop.
-    pub(super) fn refuse_everything(&mut self, fault: String, inputs: &Receiver<Input>) {
+    pub(super) fn refuse_everything(&mut self, fault: Fault, inputs: &Receiver<Input>) {
         self.shared.clock.stop();
         self.shared.snapshots.clear();
         // A leader sends appends before they are on its own disk, so other members may apply an entry that failed here.

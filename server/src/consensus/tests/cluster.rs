@@ -310,7 +310,7 @@ async fn a_member_that_has_lost_confirmed_entries_says_so_and_does_not_start_aga
     fs::rename(&earlier, &data).unwrap();
     nodes[2].start_again().await;
     let fault = nodes[2].wait("to stop", |status| status.storage_fault.is_some()).await.storage_fault.unwrap();
-    assert!(fault.ends_with("its disk has lost synced writes"), "{fault}");
+    assert_eq!(fault.cause, crate::storage::FaultCause::LostWrites, "{fault}");
     nodes[2].stop().await;
     assert!(matches!(Store::open(&data), Err(StorageError::LogCut { .. })));
     stop(nodes).await;

@@ -20,7 +20,7 @@ pub(crate) fn record(id: u64) -> MemberRecord {
         client_address: format!("127.0.0.1:{id}1"),
         peer_address: format!("127.0.0.1:{id}2"),
         http_address: format!("127.0.0.1:{id}3"),
-        encoding_version: 1,
+        encoding_version: crate::state::LATEST_VERSION,
         memory_budget_bytes: 8 << 30,
         replaces: None,
         state: MemberState::Joining,

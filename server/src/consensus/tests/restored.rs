@@ -53,7 +53,7 @@ async fn deliver(node: &Node, message: Message) -> RaftStatus {
 }
 
 fn is_ahead(status: &RaftStatus) -> bool {
-    status.storage_fault == Some(StorageError::AheadOfLeader.to_string())
+    status.storage_fault == Some((&StorageError::AheadOfLeader).into())
 }
 
 #[tokio::test]

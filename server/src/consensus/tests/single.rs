@@ -18,8 +18,8 @@ use super::{
 use crate::{
     consensus::{Consensus, ProposeError},
     ids::{LogIndex, MemberId},
-    state::{Command, ExpectedPhase, Limits, MemberAction, Rejection, Reply, State},
-    storage::{Identity, StorageError, Store, StoredState},
+    state::{Command, ExpectedPhase, LATEST_VERSION, Limits, MemberAction, MemberRecord, Rejection, Reply, State},
+    storage::{Identity, StorageError, Store, StoredState, tests::has_key_on_disk},
 };
 
 async fn single() -> Node {
@@ -110,7 +110,7 @@ async fn a_start_that_is_refused_leaves_no_key() {
     assert_eq!(again, Reply::Round { uid: uid(1) });
     assert!(consensus.has_round_key(uid(1)));
     assert!(!consensus.has_round_key(uid(2)));
-    assert!(!node.path().join("keys").join(uid(2).to_string()).exists());
+    assert!(!has_key_on_disk(&node.path(), uid(2)));
     drop(consensus);
     node.restart().await;
     node.wait_to_lead().await;
@@ -154,7 +154,7 @@ async fn a_shred_destroys_the_key_and_leaves_no_entry_that_needs_it() {
     consensus.propose(Command::Shred { uid: uid(1) }).await.unwrap();
     destroyed.changed().await.unwrap();
     assert!(!consensus.has_round_key(uid(1)));
-    assert!(!node.path().join("keys").join(uid(1).to_string()).exists());
+    assert!(!has_key_on_disk(&node.path(), uid(1)));
     node.wait("for the log to be compacted", |status| status.first_index.0 >= shredded.0).await;
     let late = consensus.propose(append(1, "bob", 50)).await;
     assert!(matches!(late, Err(ProposeError::Rejected(Rejection::RoundNotFound { .. }))), "{late:?}");
@@ -302,5 +302,24 @@ async fn the_keyring_forgets_a_round_together_with_its_tombstone() {
     consensus.inner.shared.clock.start(later, Instant::now());
     consensus.propose(Command::Tick).await.unwrap();
     assert_eq!(keyring.destroyed(), []);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn an_old_cluster_refuses_writes_and_stops_its_time_until_its_version_is_raised() {
+    let mut node = Node::on_empty_disk(&Arc::default(), 1, settings());
+    let (store, founder) = (node.open(), MemberRecord { encoding_version: 3, ..record(1) });
+    Consensus::bootstrap(&store, cluster_id(), 1, founder, Limits::default()).unwrap();
+    node.start(store);
+    node.wait_to_lead().await;
+    let consensus = node.consensus();
+    let refused = consensus.propose(start(1)).await;
+    assert!(matches!(refused, Err(ProposeError::UpgradePending { .. })), "{refused:?}");
+    let (before, later) = (consensus.state().clock(), Instant::now() + Duration::from_secs(1));
+    assert_eq!(consensus.inner.shared.clock.at(later), Some(before));
+
+    consensus.propose(Command::RaiseVersion { version: LATEST_VERSION }).await.unwrap();
+    consensus.propose(start(1)).await.unwrap();
+    node.wait("for its time to pass", |_| consensus.leader_time() > Some(before)).await;
     node.stop().await;
 }

@@ -20,7 +20,7 @@ use crate::{
     },
     ids::{LogIndex, UploadId},
     sealing,
-    state::{ChunkKey, Command, EncodingOutcome, ExpectedWorkers, Feature, Limits, Phase, RoundSpec},
+    state::{ChunkKey, Command, EncodingOutcome, ExpectedWorkers, Limits, Phase, RoundSpec},
     tasks,
 };
 
@@ -161,7 +161,7 @@ async fn a_member_that_cannot_read_its_pairs_is_fenced() {
 }
 
 #[tokio::test]
-async fn files_are_encrypted_once_the_version_allows_it_and_their_key_ends_with_the_round() {
+async fn files_are_encrypted_and_their_key_ends_with_the_round() {
     let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
     node.wait_to_lead().await;
     let (consensus, store) = (node.consensus(), node.consensus().store());
@@ -172,11 +172,6 @@ async fn files_are_encrypted_once_the_version_allows_it_and_their_key_ends_with_
     let round = encodings.get(uid(1)).expect("it is held");
     let file = |digest: Digest| store.directory().join("encodings").join(digest.to_string());
     let (encoding, hint) = (file(round.encoding_digest()), file(round.hint_digest()));
-    assert_eq!(fs::read(&encoding).expect("it is there"), round.encoding(), "earlier versions read this");
-    assert_eq!(fs::read(&hint).expect("it is there"), round.hint(), "earlier versions read this");
-    assert!(store.encoding_keys().held().is_empty(), "earlier versions remove a key that they do not know");
-
-    consensus.propose(Command::RaiseVersion { version: Feature::EncryptedEncodings.since() }).await.expect("raised");
     let is_encrypted = |file| fs::read(file).is_ok_and(|bytes| bytes.starts_with(b"SILHENC1"));
     until("both files are encrypted", || is_encrypted(&encoding) && is_encrypted(&hint)).await;
     assert_eq!(store.encoding_keys().held(), [uid(1)]);
@@ -201,11 +196,15 @@ async fn a_key_that_a_late_encoder_has_created_is_destroyed_although_nothing_els
     stop(vec![node]).await;
 }
 
-/// Publishes and seals a round, and waits until it is held. Returns the paths of its files.
+/// Publishes and seals a round, and waits until it is held and stored. Returns the paths of its files.
 async fn make_ready(consensus: &Consensus, encodings: &Encodings, round: u8) -> [PathBuf; 2] {
     publish_round(consensus, round).await;
     sealing::seal(consensus, uid(round), 0).await.expect("sealed");
     encodings.held().wait_for(|held| held.contains(&uid(round))).await.expect("it is held");
+    until("it is stored", || {
+        consensus.state().round(uid(round)).and_then(|round| round.ready()?.stored_at()).is_some()
+    })
+    .await;
     let held = encodings.get(uid(round)).expect("it is held");
     let directory = consensus.store().directory().join("encodings");
     [held.encoding_digest(), held.hint_digest()].map(|digest| directory.join(digest.to_string()))

@@ -53,10 +53,10 @@ pub(in crate::mirror) struct Listed {
     pub(super) is_for_nodes: bool,
     /// Whether anyone may look keys up in it.
     pub(super) is_public: bool,
-    /// Time until it expires. Nodes of 0.4 do not say.
-    pub(super) retention_left: Option<Duration>,
-    /// Time since it became Ready. Nodes of 0.4 do not say.
-    pub(super) age: Option<Duration>,
+    /// Time until it expires.
+    pub(super) retention_left: Duration,
+    /// Time since it became Ready.
+    pub(super) age: Duration,
     /// When its signature expires, since 1970.
     pub(super) signature_expiry: Option<Duration>,
 }
@@ -72,8 +72,8 @@ impl Listed {
             parts: entry.part_uids.iter().map(|uid| uid.parse()).collect::<Result<_, _>>()?,
             is_for_nodes: entry.for_nodes_only,
             is_public: is_public(&id),
-            retention_left: entry.retention_left_ms.map(Duration::from_millis),
-            age: entry.age_ms.map(Duration::from_millis),
+            retention_left: Duration::from_millis(entry.retention_left_ms()),
+            age: Duration::from_millis(entry.age_ms()),
             signature_expiry: entry.signature_expires_ms.map(Duration::from_millis),
             id,
         })
@@ -162,15 +162,14 @@ impl Entry {
         if let Content::Missing(problem) = &self.content { problem.as_deref() } else { None }
     }
 
-    /// Whether its retention is known, and is not over.
+    /// Whether its retention is not over.
     pub(super) fn is_retained(&self, now: Instant) -> bool {
-        self.listed.retention_left.is_some_and(|left| now.saturating_duration_since(self.last_listed) < left)
+        now.saturating_duration_since(self.last_listed) < self.listed.retention_left
     }
 
-    /// Time since it became Ready or, with nodes of 0.4, since the mirror learned of it.
+    /// Time since it became Ready.
     pub(super) fn age(&self, now: Instant) -> Duration {
-        let (age, then) = self.listed.age.map_or((Duration::ZERO, self.first_listed), |age| (age, self.last_listed));
-        age.saturating_add(now.saturating_duration_since(then))
+        self.listed.age.saturating_add(now.saturating_duration_since(self.last_listed))
     }
 
     /// The round itself, or its part with this uid.

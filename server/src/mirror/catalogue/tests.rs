@@ -19,8 +19,8 @@ fn listed(number: u8) -> Listed {
         parts: Vec::new(),
         is_for_nodes: false,
         is_public: number < 100,
-        retention_left: Some(RETENTION),
-        age: None,
+        retention_left: RETENTION,
+        age: Duration::ZERO,
         signature_expiry: None,
     }
 }
@@ -224,10 +224,6 @@ fn no_list_stands_in_past_its_retention_or_without_a_known_one() {
     assert!(confirm(&mut catalogue, &[2], now + RETENTION.mul_f64(0.999)).is_empty());
     assert_eq!(served_at(&catalogue, OldLists::Accepted, now + RETENTION), Some(Err(Reason::RoundNotHeld)));
     assert_eq!(confirm(&mut catalogue, &[2], now + RETENTION), ["list/1"]);
-
-    let mut catalogue = holding(&[1], now);
-    adopt(&mut catalogue, vec![Listed { retention_left: None, ..listed(1) }], now);
-    assert_eq!(confirm(&mut catalogue, &[2], now), ["list/1"]);
 }
 
 #[test]
@@ -294,11 +290,9 @@ fn only_public_lists_outlast_the_timeout_and_only_for_clients_that_see_the_mark(
 #[test]
 fn a_public_list_does_not_outlast_its_retention_without_contact() {
     let now = Instant::now();
-    for retention_left in [Some(2 * TIMEOUTS.default), None] {
-        let mut catalogue = holding(&[1], now);
-        adopt(&mut catalogue, vec![Listed { retention_left, ..listed(1) }], now);
-        assert_eq!(ids(&catalogue.drop_unconfirmed(now + 2 * TIMEOUTS.default)), ["list/1"]);
-    }
+    let mut catalogue = holding(&[1], now);
+    adopt(&mut catalogue, vec![Listed { retention_left: 2 * TIMEOUTS.default, ..listed(1) }], now);
+    assert_eq!(ids(&catalogue.drop_unconfirmed(now + 2 * TIMEOUTS.default)), ["list/1"]);
 }
 
 #[test]
@@ -316,12 +310,12 @@ fn a_refused_pattern_keeps_only_a_new_mirror_unready() {
 fn the_figures_of_a_series_are_those_of_the_list_that_is_served() {
     let now = Instant::now();
     let mut catalogue = holding(&[1], now);
-    adopt(&mut catalogue, vec![Listed { age: Some(RETENTION), ..listed(1) }, listed(2)], now);
+    adopt(&mut catalogue, vec![Listed { age: RETENTION, ..listed(1) }, listed(2)], now);
     let figures =
         |catalogue: &Catalogue| catalogue.list_figures("list", now + GRACE).map(|list| (list.number, list.age));
     assert_eq!(figures(&catalogue), Some((1, RETENTION + GRACE)));
     hold(&mut catalogue, 2);
-    assert_eq!(figures(&catalogue), Some((2, GRACE)), "a node of 0.4 states no age");
+    assert_eq!(figures(&catalogue), Some((2, GRACE)));
     assert!(catalogue.list_figures("other", now).is_none());
 }
 

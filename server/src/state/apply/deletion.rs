@@ -12,7 +12,7 @@ use silhouette_proto::series_of;
 use super::{Changes, hashed_lists::invalid};
 use crate::{
     ids::RoundUid,
-    state::{Command, EndCause, Feature, Pruning, Rejection, Reply, Round, State},
+    state::{Command, EndCause, Pruning, Rejection, Reply, Round, State},
 };
 
 impl State {
@@ -27,27 +27,13 @@ impl State {
         self.check_deletion(uid, unless_in_service, if_kept)?;
         if let Some(to) = if_kept.filter(|kept| !unless_in_service && self.is_rollback(uid, *kept)) {
             self.check_rollback(uid, to)?;
-            if self.supports(Feature::AtomicSeries) {
-                return Ok(Command::RollBack { from: uid, to });
-            }
+            return Ok(Command::RollBack { from: uid, to });
         }
-        Ok(self.deletion(uid, unless_in_service, if_kept))
-    }
-
-    /// The command for a deletion, with those of its conditions that every member of this cluster version can check.
-    pub(in crate::state) fn deletion(
-        &self,
-        uid: RoundUid,
-        unless_in_service: bool,
-        if_kept: Option<RoundUid>,
-    ) -> Command {
-        let is_hashed = self.live_round(uid).is_some_and(|round| round.spec().hashed);
-        let unless_in_service = unless_in_service && (is_hashed || self.supports(Feature::AtomicSeries));
-        if (unless_in_service || if_kept.is_some()) && self.supports(Feature::HashedLists) {
+        Ok(if unless_in_service || if_kept.is_some() {
             Command::DeleteConditionally { uid, unless_in_service, if_kept }
         } else {
             Command::DeleteRound { uid }
-        }
+        })
     }
 
     /// Whether a published list is to be deleted on condition that an earlier round of its series is kept. Ordinary rounds may have

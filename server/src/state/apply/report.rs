@@ -5,10 +5,7 @@ use std::collections::BTreeSet;
 use super::Changes;
 use crate::{
     ids::{ClusterTime, MemberId, RoundUid},
-    state::{
-        AgreedEncoding, EncodingOutcome, Feature, Phase, RaftConfiguration, Reply, Round, State, Storage,
-        member::Verdict,
-    },
+    state::{AgreedEncoding, EncodingOutcome, Phase, RaftConfiguration, Reply, Round, State, Storage, member::Verdict},
 };
 
 impl State {
@@ -23,7 +20,7 @@ impl State {
         if !self.configuration().raft.contains(member) {
             return Reply::Done;
         }
-        let is_stored = !self.supports(Feature::EarlyReports);
+        let is_stored = self.report_means_stored();
         let Ok(round) = self.live_round_mut(uid) else { return Reply::Done };
         let current = match round.phase() {
             Phase::Sealed(sealing) => sealing.reseal == reseal,
@@ -79,7 +76,7 @@ impl State {
     /// records when a majority has stored it.
     fn evaluate_reports(&mut self, uid: RoundUid, changes: &mut Changes) {
         let (raft, now) = (self.cluster.configuration.raft.clone(), self.clock());
-        let storage = if self.supports(Feature::EarlyReports) { Storage::Pending } else { Storage::BeforeReady };
+        let storage = if self.report_means_stored() { Storage::BeforeReady } else { Storage::Pending };
         let Ok(round) = self.live_round_mut(uid) else { return };
         if round.evaluate_reports(&raft, now, storage) {
             self.save_phase_change(uid, changes);

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     ids::{ClusterTime, LogIndex, UploadId, WorkerName},
-    state::{self, Command, Feature, State},
+    state::{self, Command, State},
     storage::{Store, database::Family, payloads::References},
 };
 
@@ -23,10 +23,9 @@ fn apply(state: &mut State, index: u64, command: Command) {
     state.apply(LogIndex(index), state::Entry { time: ClusterTime(0), command }).reply.unwrap();
 }
 
-/// A store of the lean version whose state has round 1, as of index 1.
+/// A store whose state has round 1, as of index 1.
 fn with_a_round(directory: &Path) -> (Store, State) {
     let (store, mut state) = (open(directory), empty_state());
-    apply(&mut state, 1, Command::RaiseVersion { version: Feature::SharedPayloads.since() });
     apply(&mut state, 1, start(1));
     store.install_state(&empty_state(), &state, &applied(1), None).unwrap();
     (store, state)

@@ -226,9 +226,6 @@ fn only_a_ready_round_of_the_same_hashed_series_gives_its_seed() {
 }
 
 #[test]
-fn a_shared_seed_needs_version_seven_and_is_stored_only_if_there_is_one() {
-    let sharing = RoundSpec { seed_of: Some(uid(1)), ..hashed() };
-    assert_eq!(sharing.unsupported_option(6).map(|violation| violation.field), Some("seed_of_uid"));
-    assert_eq!((sharing.unsupported_option(7), hashed().unsupported_option(6)), (None, None));
+fn a_shared_seed_is_stored_only_if_there_is_one() {
     assert!(!hex::encode(rmp_serde::to_vec_named(&hashed()).unwrap()).contains(&hex::encode("seed_of")));
 }

@@ -8,7 +8,8 @@ use std::{
 
 use indicatif::{BinaryBytes, HumanCount};
 use silhouette_client::lists::{Compilation, FileError, Input, KeyKind, List, ReadProgress};
-use silhouette_text::{SizeLimit, resident_memory};
+use silhouette_memory::resident_memory;
+use silhouette_text::SizeLimit;
 use tokio::task::spawn_blocking;
 
 use super::{Publish, sources::ListSource, summary::SummaryDocument};

@@ -6,7 +6,7 @@ use fastrand::Rng;
 use silhouette_server::{
     ids::{Digest, MemberId, RoundUid},
     state::{
-        Command, Due, EncodingOutcome, Feature, LATEST_VERSION, MemberAction, MemberRecord, OnConflict, OnDeadline,
+        Command, Due, EncodingOutcome, LATEST_VERSION, MemberAction, MemberRecord, OnConflict, OnDeadline,
         RaftConfiguration, Rejection, Reply, RoundSpec,
     },
 };
@@ -141,7 +141,7 @@ impl Schedule {
                 upload: upload(publisher.attempt),
                 idle_since: machine.now,
             }],
-            5..15 if publisher.chunks.len() == 1 && machine.supports(Feature::SealingPublications) => {
+            5..15 if publisher.chunks.len() == 1 && machine.version() == LATEST_VERSION => {
                 vec![publish(publisher.round, &publisher.name, publisher.attempt, &borrowed(&publisher.chunks[0]))]
             }
             _ if publisher.sent < publisher.chunks.len() as u64 => vec![publisher.append(publisher.sent)],

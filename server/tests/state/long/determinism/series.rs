@@ -3,7 +3,7 @@
 use fastrand::Rng;
 use silhouette_server::{
     ids::MemberId,
-    state::{Command, Feature, Round, RoundSpec},
+    state::{Command, LATEST_VERSION, Round, RoundSpec},
 };
 
 use crate::{
@@ -26,7 +26,7 @@ impl Series {
 
     /// Now and then, once the cluster's version allows it: a new round, a manifest, a deletion or a rollback.
     pub(super) fn next(&mut self, machine: &Machine) -> Vec<Command> {
-        if !machine.supports(Feature::HashedLists) {
+        if machine.version() < LATEST_VERSION {
             return Vec::new();
         }
         let numbers = |matches: fn(&Round) -> bool| -> Vec<u8> {
@@ -41,7 +41,7 @@ impl Series {
             // Another publisher, who may have been overtaken.
             (4, _, Some(&n)) => vec![attachment(n, &[n], in_service, &[n - 1])],
             (5, _, Some(&n)) => vec![deletion(n, self.random.bool(), self.random.bool().then_some(n - 1))],
-            (6, _, Some(&n)) if machine.supports(Feature::AtomicSeries) => {
+            (6, _, Some(&n)) => {
                 in_service.map(|from| Command::RollBack { from: uid(from), to: uid(n) }).into_iter().collect()
             }
             _ => Vec::new(),

@@ -432,9 +432,10 @@ fn upgrade_pending(evidence: &Evidence<'_>) -> Option<Finding> {
         object: name(evidence),
         seen: format!("it has version {version}, and cannot be raised to {MINIMUM_VERSION} because of {members}"),
         matters: "writes wait until the version is raised; Ready rounds can still be read",
-        advice: "start each such member if it is down, update it if it runs an old release, or remove it with cluster \
-                 remove; the leader then raises the version by itself"
-            .to_owned(),
+        advice:
+            "start each such member if it is down, update it if it runs an old release, or replace it with cluster \
+                 add --replaces; the leader then raises the version by itself"
+                .to_owned(),
         command: "silhouettectl version".to_owned(),
         needs_leader: false,
     })

@@ -1,6 +1,34 @@
-//! Reads from Linux how much memory this process has and may use. Other systems give no figures here.
+//! Amounts of memory: what this process has and may use, and sizes as people write them.
+//!
+//! The figures of the process come from Linux. Other systems give none here.
+//!
+//! ```
+//! assert_eq!(silhouette_memory::parse_size("512MiB"), Ok(512 << 20));
+//! ```
+
+#![forbid(unsafe_code)]
 
 use std::{fs, path::Path};
+
+/// Reads a number of bytes, such as `1048576`, `512MiB`, `1.5Gi` or `2GB`.
+pub fn parse_size(text: &str) -> Result<u64, String> {
+    let (number, unit) = text.trim().split_at(text.trim().find(char::is_alphabetic).unwrap_or(text.trim().len()));
+    let factor = match unit.strip_suffix('B').unwrap_or(unit) {
+        "" => Some(1_u64),
+        "k" | "K" => Some(1_000),
+        "M" => Some(1_000_000),
+        "G" => Some(1_000_000_000),
+        "T" => Some(1_000_000_000_000),
+        "Ki" => Some(1 << 10),
+        "Mi" => Some(1 << 20),
+        "Gi" => Some(1 << 30),
+        "Ti" => Some(1 << 40),
+        _ => None,
+    };
+    let bytes = number.trim().parse::<f64>().ok().zip(factor).map(|(number, factor)| number * factor as f64);
+    let bytes = bytes.filter(|bytes| *bytes >= 1.0).map(|bytes| bytes as u64);
+    bytes.ok_or_else(|| format!("{text:?} is not a positive size such as 512MiB or 2GB"))
+}
 
 /// The memory of the machine in bytes, or the limit of the process's cgroup if that is lower.
 pub fn system_memory() -> Option<u64> {
@@ -14,7 +42,7 @@ pub fn resident_memory() -> Option<u64> {
 }
 
 /// Like [`system_memory`], but the limits of `ulimit -v` and `ulimit -d` count too.
-pub(crate) fn usable_memory() -> Option<u64> {
+pub fn usable_memory() -> Option<u64> {
     let limits = read("/proc/self/limits");
     let own = ["Max address space", "Max data size"].map(|title| number_after(title, &limits));
     own.into_iter().chain([system_memory()]).flatten().min()
@@ -49,6 +77,16 @@ fn number_after(title: &str, text: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sizes_are_read_in_the_usual_units() {
+        for (text, bytes) in [("4096", 4096), ("512MiB", 512 << 20), (" 1.5 Gi", 3 << 29), ("2GB", 2_000_000_000)] {
+            assert_eq!(parse_size(text), Ok(bytes), "{text}");
+        }
+        for text in ["", "0", "-1Gi", "MiB", "5 mb", "1,5Gi", "inf"] {
+            assert!(parse_size(text).is_err(), "{text}");
+        }
+    }
 
     #[test]
     fn limits_of_both_cgroup_versions_and_of_ancestors_count() {

@@ -1,0 +1,57 @@
+//! What the state machine needs only for the data of clusters that earlier releases created.
+//!
+//! Such a cluster may have any version from 1 on. Its leader [raises](crate::client_api::upgrade) that to [`MINIMUM_VERSION`], and
+//! until then stops cluster time and proposes only what keeps the cluster running. So nothing else has to ask for the version. That gate is needed:
+//! a member of Silhouette 0.9 would apply some of today's entries differently at an earlier version.
+
+use silhouette_proto::MINIMUM_VERSION;
+
+use super::{Command, State};
+
+/// The version of the clusters of Silhouette 0.1, which stores no version.
+pub(super) const FIRST_VERSION: u32 = 1;
+
+/// From this version on, members report an encoding before they have stored it.
+const EARLY_REPORTS_VERSION: u32 = 5;
+
+pub(super) const fn first_version() -> u32 {
+    FIRST_VERSION
+}
+
+/// Whether a record is written without its version. Members compare their states byte for byte.
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
+pub(super) const fn is_first_version(version: &u32) -> bool {
+    *version == FIRST_VERSION
+}
+
+impl State {
+    /// Whether the cluster's version has to be raised before it accepts writes.
+    pub(crate) fn awaits_upgrade(&self) -> bool {
+        self.version() < MINIMUM_VERSION
+    }
+
+    /// Whether a member's report of an encoding also says that it has stored it. A log may still have such reports, and all
+    /// members must reach the same state however far behind they are.
+    pub(crate) fn report_means_stored(&self) -> bool {
+        self.version() < EARLY_REPORTS_VERSION
+    }
+}
+
+impl Command {
+    /// Whether a leader may propose this while its cluster [awaits its upgrade](State::awaits_upgrade). That includes
+    /// shredding, or one dead member would preserve the pairs of Ready rounds.
+    pub(crate) const fn may_precede_upgrade(&self) -> bool {
+        matches!(
+            self,
+            Self::Tick
+                | Self::AllocateMember { .. }
+                | Self::RegisterMember { .. }
+                | Self::ReportEncoding { .. }
+                | Self::ReportHeld { .. }
+                | Self::ReportLost { .. }
+                | Self::Shred { .. }
+                | Self::ReportDestroyed { .. }
+                | Self::RaiseVersion { .. }
+        )
+    }
+}

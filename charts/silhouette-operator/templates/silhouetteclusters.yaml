@@ -243,7 +243,7 @@ spec:
                       description: |-
                         Exceptions that remove false positives from the list, each written like a line of an allowlist. A bare name
                         exempts only itself, and `@@||name^` also exempts its subdomains. A change starts a Job at once. Anyone who can
-                        read this resource or the Job's pod sees the exceptions. This field needs an image of version 0.6 or later.
+                        read this resource or the Job's pod sees the exceptions.
                       items:
                         maxLength: 1024
                         minLength: 1
@@ -252,9 +252,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     allowlists:
-                      description: |-
-                        Files of exceptions, with lines like those of `allow`. If one of the files cannot be read, nothing is published.
-                        This field needs an image of version 0.6 or later.
+                      description: Files of exceptions, with lines like those of `allow`. If one of the files cannot be read, nothing is published.
                       items:
                         description: A file with keys to remove from the list.
                         properties:
@@ -303,9 +301,8 @@ spec:
                       type: string
                     keys:
                       description: |-
-                        The kind of the keys: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. Setting it makes the list hashed. `Url`
-                        and `Ip` need an image of version 0.6 or later. Default: the list is not hashed, and keys are compared byte for
-                        byte.
+                        The kind of the keys: `Domain`, `Host`, `Url`, `Ip`, `Hex` or `Text`. Setting it makes the list hashed.
+                        Default: the list is not hashed, and keys are compared byte for byte.
                       enum:
                       - Domain
                       - Host
@@ -342,13 +339,12 @@ spec:
                     publicDownloads:
                       description: |-
                         `true` also lets anyone download a public list from the mirrors. You pay for that traffic. A change replaces the
-                        mirrors one at a time. Mirrors of version 0.5 ignore it. Default: the public can only query.
+                        mirrors one at a time. Default: the public can only query.
                       type: boolean
                     publicKey:
                       description: |-
                         The public key that readers have. Jobs refuse a signing key that does not match it, so update this field when
-                        you rotate the key. This field needs an image of version 0.6 or later. Default: Jobs accept any key, and a
-                        change causes a warning.
+                        you rotate the key. Default: Jobs accept any key, and a change causes a warning.
                       maxLength: 256
                       type: string
                     resources:
@@ -417,7 +413,7 @@ spec:
                     sources:
                       description: |-
                         Files to combine into one list. Use this field instead of `url`, `column` and `secretName`. If one source fails,
-                        nothing is published. Several sources need an image of version 0.6 or later.
+                        nothing is published.
                       items:
                         description: One of the files that make up a list.
                         properties:
@@ -438,8 +434,7 @@ spec:
                           url:
                             description: |-
                               The file's HTTP or HTTPS URL. Anyone who can read this resource or the Job's pod sees it. If the URL contains an
-                              API key, omit this field and put the URL into the entry `url` of the Secret `secretName`. That needs an image of
-                              version 0.6 or later.
+                              API key, omit this field and put the URL into the entry `url` of the Secret `secretName`.
                             maxLength: 2048
                             minLength: 1
                             type: string
@@ -468,8 +463,7 @@ spec:
                     url:
                       description: |-
                         The HTTP or HTTPS URL of the list's file. Anyone who can read this resource or the Job's pod sees it. If the URL
-                        contains an API key, omit this field and put the URL into the entry `url` of the Secret `secretName`. That needs
-                        an image of version 0.6 or later.
+                        contains an API key, omit this field and put the URL into the entry `url` of the Secret `secretName`.
                       maxLength: 2048
                       minLength: 1
                       type: string
@@ -1667,7 +1661,7 @@ spec:
               lists:
                 description: The lists that readers get, and what their Jobs have done.
                 items:
-                  description: The list in service, as the leader last described it, and what its Jobs have done. Nodes of version 0.5 describe no lists.
+                  description: The list in service, as the leader last described it, and what its Jobs have done.
                   properties:
                     cronJob:
                       description: Name of the list's `CronJob`.
@@ -1688,7 +1682,16 @@ spec:
                       description: Why the last attempt failed; absent if it succeeded.
                       properties:
                         message:
-                          description: The error of `silhouettectl`, or why the pod cannot run.
+                          description: |-
+                            The error of `silhouettectl`, or why the pod cannot run. If it names a flag, set the entry's field of the same
+                            meaning, or else add the flag to `args`.
+                          type: string
+                        pauseSeconds:
+                          description: The pause that the source has asked for with `Retry-After`.
+                          format: int64
+                          type: integer
+                        reason:
+                          description: The stable reason that the Job reported, such as `WRONG_SIGNER` or `FEED_RATE_LIMITED`.
                           type: string
                         time:
                           description: When it failed, or since when its pod has been waiting.

@@ -138,7 +138,7 @@ async fn a_client_goes_back_only_if_the_newer_list_was_deleted() -> Result<()> {
 
 /// Leaves a round as a publisher does that dies before its upload ends.
 async fn abandon(client: &Client, id: &str, value: u64) -> Result<()> {
-    let spec = client.series("daily").publish(list(value)).check().await?;
+    let (spec, _) = client.series("daily").publish(list(value)).dry_run().await?;
     client.start_round(id, &spec).await?;
     Ok(())
 }

@@ -5,7 +5,8 @@ use std::{fs, process::Stdio, time::Duration};
 use anyhow::{Result, ensure};
 use silhouette_client::RoundSpec;
 use silhouette_graph::{
-    AlgorithmError, EdgeList, Exchange as _, ExchangeError, Ledger, Partition, Run, Sensitivity, algorithms::degrees,
+    AlgorithmError, EdgeList, Exchange as _, ExchangeError, Ledger, Partition, Run, Sensitivity, Undeclared,
+    algorithms::degrees,
 };
 use silhouette_harness::{binaries::Version, configuration::Configuration, rounds::published, waiting::eventually};
 use silhouette_tests::system::parties::{Parties, run, wait_for_line};
@@ -46,7 +47,7 @@ async fn a_partys_own_edge_list_never_reaches_a_node() -> Result<()> {
     let refused = run.publish(&own, ledger.release("r", "own", own.degrees(), &Sensitivity::ONE, epsilon)?).await;
     ensure!(matches!(refused, Err(ExchangeError::VerticesNotDeclared)), "{refused:?}");
 
-    let declared = own.with_declared(own.vertex_set())?;
+    let (declared, _) = own.among(own.vertex_set(), Undeclared::Refuse)?;
     let refused = degrees(&run, &declared, &mut Ledger::in_memory(epsilon), epsilon).await;
     ensure!(matches!(refused, Err(AlgorithmError::Exchange(ExchangeError::NoLedger))), "{refused:?}");
     ensure!(client.list_rounds().await?.is_empty());

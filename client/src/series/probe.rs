@@ -32,12 +32,6 @@ struct Probe {
 }
 
 impl Series {
-    /// Like [`Series::probe_when_due`], but every server is due.
-    #[doc(hidden)]
-    pub async fn probe_servers(&self) -> Result<Edition, Error> {
-        self.probe_when_due(&mut ProbeHistory::default()).await
-    }
-
     /// Returns the newest list if queries in it work. To find that out, it sends a query without a key to each server that has had
     /// none for this list recently, or to all if none has passed. Those whose answer is invalid are asked last, until they pass a
     /// later probe.

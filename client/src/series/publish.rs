@@ -197,14 +197,8 @@ impl PublishList<'_> {
         self
     }
 
-    /// Returns the spec that the round would have, and changes nothing. Only starting it shows whether the nodes have
-    /// enough memory.
-    #[doc(hidden)]
-    pub async fn check(self) -> Result<RoundSpec, Error> {
-        Ok(self.dry_run().await?.0)
-    }
-
-    /// Like [`PublishList::check`], but also returns what would happen to the earlier rounds.
+    /// Returns the spec that the round would have and what would happen to the earlier rounds, and changes nothing. Only
+    /// starting the round shows whether the nodes have enough memory.
     pub async fn dry_run(self) -> Result<(RoundSpec, Pruning), Error> {
         let (rounds, spec) = self.prepare().await?;
         let pruning = self.series.foresee_pruning(rounds, &spec, Successor::default());

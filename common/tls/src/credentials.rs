@@ -165,12 +165,8 @@ impl NodeCredentials {
         &self.listed
     }
 
-    /// Whether a caller's certificates, which were valid `at` that time, are still those of a trusted authority.
-    pub fn trusts(&self, chain: &[CertificateDer<'_>], at: SystemTime) -> bool {
-        self.credential(chain, at).is_some()
-    }
-
-    /// What the certificates of a caller or another node can be revoked by; `None` unless [`Self::trusts`] them.
+    /// What the certificates of a caller or another node can be revoked by. The certificates were valid `at` that time;
+    /// `None` if they are no longer those of a trusted authority.
     pub fn credential(&self, chain: &[CertificateDer<'_>], at: SystemTime) -> Option<Credential> {
         self.trusted.credential(chain, Usage::Client, at)
     }

@@ -251,11 +251,6 @@ impl Policy {
     pub fn rights_of_certificate(&self, certificate: &Certificate) -> Option<Rights> {
         self.grants_of_certificate(certificate).map(|(_, mut grants)| grants.swap_remove(0).grant.rights)
     }
-
-    /// The first of [`Self::grants_of_token`].
-    pub fn rights_of_token(&self, token: VerifiedToken) -> Result<Rights, Denied> {
-        self.grants_of_token(token).map(|mut grants| grants.swap_remove(0).grant.rights)
-    }
 }
 
 impl Rule {

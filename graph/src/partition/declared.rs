@@ -69,16 +69,10 @@ impl Fit {
 }
 
 impl Partition {
-    /// The same whole graph, with declared vertices.
+    /// The same whole graph with declared vertices, and warnings for the owner of the edges.
     ///
     /// # Errors
-    /// [`PartitionError::Undeclared`] if it has a vertex that is not among them.
-    pub fn with_declared(&self, all: &Vertices) -> Result<Self, PartitionError> {
-        Fit::new(&self.all, self.index_pairs(), all).complete()
-    }
-
-    /// Like [`with_declared`](Self::with_declared), but it counts the vertices that are not declared, and can leave their
-    /// edges out. It also returns warnings for the owner of the edges.
+    /// [`PartitionError::UndeclaredContacts`] if it has vertices that are not declared, unless their edges may be left out.
     pub fn among(&self, all: &Vertices, undeclared: Undeclared) -> Result<(Self, Vec<String>), PartitionError> {
         Fit::new(&self.all, self.index_pairs(), all).checked(undeclared)
     }
@@ -120,8 +114,8 @@ impl Partition {
         let (graph, mut warnings) = fit.checked(undeclared)?;
         let part = graph.part(own)?;
         if part.edges() < graph.edges() {
-            let warning =
-                "some edges have no end among this party's vertices, and are left out; check --worker or --own";
+            let warning = "some edges have no end among this party's vertices, and are left out; check --worker or --own \
+                 (worker= or own= in Python)";
             warnings.push(warning.to_owned());
         }
         warnings.extend(incomplete::doubt(&part, edges, &numbers));

@@ -70,20 +70,13 @@ pub fn read_start(path: &Path) -> io::Result<Vec<u8>> {
 impl Partition {
     /// Reads a partition, or any edge list as a partition that has the whole graph.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, PartitionError> {
-        Ok(Self::open_with(path, None)?.0)
+        Ok(Self::open_among(path, None, None)?.0)
     }
 
     /// Like [`open`](Self::open), with the ends of an edge list's edges in these columns if they are given. It also says
     /// how an edge list was understood; for a partition file, that is `None`.
-    pub fn open_with(
-        path: impl AsRef<Path>,
-        columns: Option<&Columns>,
-    ) -> Result<(Self, Option<Reading>), PartitionError> {
-        Self::open_among(path, columns, None)
-    }
-
-    /// Like [`open_with`](Self::open_with). Declared vertices settle some doubts about an edge list; see
-    /// [`among`](Self::among) for making them the graph's.
+    ///
+    /// Declared vertices settle some doubts about an edge list; see [`among`](Self::among) for making them the graph's.
     pub fn open_among(
         path: impl AsRef<Path>,
         columns: Option<&Columns>,

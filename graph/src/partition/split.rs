@@ -39,42 +39,22 @@ impl Partition {
         Self::empty(self.all.clone(), if self.origin == Origin::Declared { Origin::Declared } else { Origin::Split })
     }
 
-    /// Splits it into `0.txt`, `1.txt` and so on in a directory, which is made if necessary, each with a ledger of this
-    /// budget beside it. Returns the files.
-    ///
-    /// # Errors
-    /// [`PartitionError::Exists`] before anything is written, if one of them is there: a new ledger would forget what the
-    /// old one spent. See [`replace_all`](Self::replace_all).
-    pub fn split_to(
-        &self,
-        workers: usize,
-        directory: impl AsRef<Path>,
-        budget: Epsilon,
-    ) -> Result<Vec<PathBuf>, PartitionError> {
-        Self::save_all(&self.numbered_parts(workers), directory.as_ref(), budget)
-    }
-
-    /// Like [`split_to`](Self::split_to), but each worker gets the vertices that are given for it, in `WORKER.txt`.
-    pub fn split_among(
-        &self,
-        workers: &BTreeMap<String, Vec<u64>>,
-        directory: impl AsRef<Path>,
-        budget: Epsilon,
-    ) -> Result<Vec<PathBuf>, PartitionError> {
-        Self::save_all(&self.named_parts(workers)?, directory.as_ref(), budget)
-    }
-
-    /// The partitions of [`split_to`](Self::split_to), each with the name of its worker.
+    /// The partitions of [`split`](Self::split), each with the name of its worker: `0`, `1` and so on.
     pub fn numbered_parts(&self, workers: usize) -> Vec<(String, Self)> {
         self.split(workers).into_iter().enumerate().map(|(worker, part)| (worker.to_string(), part)).collect()
     }
 
-    /// The partitions of [`split_among`](Self::split_among), each with the name of its worker.
+    /// For each worker, its name and the partition with the vertices that are given for it.
     pub fn named_parts(&self, workers: &BTreeMap<String, Vec<u64>>) -> Result<Vec<(String, Self)>, PartitionError> {
         workers.iter().map(|(worker, own)| Ok((worker.clone(), self.part(own)?))).collect()
     }
 
-    /// Saves partitions as `WORKER.txt` in a directory, as [`split_to`](Self::split_to) does. Returns the files.
+    /// Saves partitions as `WORKER.txt` in a directory, which is made if necessary, each with a ledger of this budget
+    /// beside it. Returns the files.
+    ///
+    /// # Errors
+    /// [`PartitionError::Exists`] before anything is written, if one of them is there: a new ledger would forget what the
+    /// old one spent. See [`replace_all`](Self::replace_all).
     pub fn save_all(
         parts: &[(String, Self)],
         directory: &Path,

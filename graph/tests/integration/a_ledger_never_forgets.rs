@@ -73,7 +73,9 @@ fn a_damaged_ledger_is_refused_with_the_line_number() {
 fn splitting_again_overwrites_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
     let graph = Partition::whole(&EdgeList::parse(b"1 2\n2 3\n3 1\n3 4\n9 9\n").expect("a graph"));
-    let parts = graph.split_to(2, folder.path().join("parts"), epsilon("1")).expect("it is split");
+    let save =
+        |workers| Partition::save_all(&graph.numbered_parts(workers), &folder.path().join("parts"), epsilon("1"));
+    let parts = save(2).expect("it is split");
     for (path, part) in parts.iter().zip(graph.split(2)) {
         assert_eq!(Partition::open(path).expect("a partition"), part);
         let mode = |path: &Path| fs::metadata(path).expect("it is there").permissions().mode() & 0o777;
@@ -86,7 +88,7 @@ fn splitting_again_overwrites_nothing() {
     for path in &parts {
         fs::remove_file(path).expect("it was there");
     }
-    let refused = graph.split_to(3, folder.path().join("parts"), epsilon("1"));
+    let refused = save(3);
     assert!(matches!(refused, Err(PartitionError::Exists(_))), "{refused:?}");
     let ledger = Ledger::open(Partition::ledger_of(&parts[1])).expect("a ledger");
     assert_eq!(ledger.spent(), epsilon("0.4"));

@@ -4,7 +4,7 @@ use std::fs;
 
 use proptest::prelude::*;
 use silhouette_fuzz::{config, disturbed};
-use silhouette_graph::{EdgeList, Origin, Partition};
+use silhouette_graph::{EdgeList, Origin, Partition, Undeclared};
 
 #[test]
 fn an_invalid_part_is_refused_with_the_line_number() {
@@ -86,7 +86,7 @@ fn a_part_is_the_same_after_it_was_written() {
     let named = |names: &[&str]| Partition::whole(&EdgeList::of_names(names, vec![(0, 1), (1, 2), (2, 0)]));
     let graphs =
         [named(&["#a b", "say \"x\"", "all vertices: 1"]), named(&["1-4", "007", "7"]), named(&["a", "b", "c"])];
-    let declared = numbered.with_declared(numbered.vertex_set()).expect("the same vertices");
+    let (declared, _) = numbered.among(numbered.vertex_set(), Undeclared::Refuse).expect("the same vertices");
     assert_eq!([&numbered, &declared].map(|graph| graph.split(1)[0].origin()), [Origin::Split, Origin::Declared]);
     let parts: Vec<_> = graphs.iter().chain([&numbered, &declared]).flat_map(|graph| graph.split(3)).collect();
     for (number, part) in parts.iter().enumerate() {

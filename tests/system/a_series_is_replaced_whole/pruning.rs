@@ -44,7 +44,7 @@ async fn an_expiring_list_takes_earlier_ones_along_if_its_publisher_died_before_
     for series in [&series, &series, &other] {
         series.publish(list(1)).await?;
     }
-    let spec = series.publish(list(4)).retention(Duration::from_millis(1)).check().await?;
+    let (spec, _) = series.publish(list(4)).retention(Duration::from_millis(1)).dry_run().await?;
     client.start_and_publish("daily/4", &spec, "publisher", list(4)).await?;
     let left = eventually("it has expired", async || {
         Some(ids(&series).await?).filter(|ids| ids.iter().all(|id| id != "daily/4")).context("it has not")

@@ -107,8 +107,8 @@ async fn a_notice_replaces_a_hundred_unhashed_pairs_only_if_it_was_not_downloade
         let refusal = notice().downloaded().await.err().with_context(|| format!("it has replaced {pairs} pairs"))?;
         ensure!(refusal.known_reason() == Some(Reason::ListTooShort), "{refusal}");
     }
-    notice().check().await?;
-    notice().downloaded().min_keys(1).check().await?;
+    notice().dry_run().await?;
+    notice().downloaded().min_keys(1).dry_run().await?;
     publisher.publish(&domains(0..99), "").await?.succeeded()?;
     notice().downloaded().await?;
     publisher.cluster.passed();

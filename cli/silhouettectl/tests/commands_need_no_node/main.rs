@@ -94,7 +94,8 @@ fn a_token_gives_its_rights_under_the_access_rules_of_a_node() {
 
     let rules = fs::read(sandbox.folder.path().join("certs/node-1/access.yaml")).expect("the node has a copy");
     let policy = Policy::read(&rules).expect("the rules are valid");
-    let rights = policy.rights_of_token(policy.verify(token.trim()).expect("the token is valid")).expect("rights");
+    let grants = policy.grants_of_token(policy.verify(token.trim()).expect("the token is valid")).expect("grants");
+    let rights = &grants[0].grant.rights;
     assert_eq!((rights.role, rights.worker.as_deref()), (Role::Worker, Some("w3")));
     assert!(rights.cover_round("levels-1") && !rights.cover_round("degrees-1"));
 }
@@ -102,7 +103,10 @@ fn a_token_gives_its_rights_under_the_access_rules_of_a_node() {
 #[test]
 fn errors_of_the_library_name_the_flag_to_add() {
     let error = Sandbox::new().usage_error(&[], "round list --server-name node-1");
-    assert_eq!(error, "error: a certificate and a server name need --cacert [INVALID_ARGUMENT]\n");
+    assert_eq!(
+        error,
+        "error: a certificate and a server name need --cacert (`ca_certificate` in Rust and Python) [INVALID_ARGUMENT]\n"
+    );
 }
 
 #[test]

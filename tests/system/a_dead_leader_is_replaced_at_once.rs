@@ -5,7 +5,6 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
-    binaries::Version,
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
@@ -47,7 +46,7 @@ async fn with_tls() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn in_one_term_however_slow_the_links_are() -> Result<()> {
-    let mut cluster = Cluster::with_links(Version::Current, 3, without_election_timeout()).await?;
+    let mut cluster = Cluster::with_links(3, without_election_timeout()).await?;
     for delay in [15, 40, 100].map(Duration::from_millis) {
         cluster.links()?.delay_all(delay);
         let leader = cluster.leader().await?;

@@ -9,7 +9,6 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use silhouette_client::{Agreement, Client, Mode, Reason, RoundSpec};
 use silhouette_harness::{
-    binaries::Version,
     cluster::Cluster,
     configuration::Configuration,
     control::Control,
@@ -43,7 +42,7 @@ pub(crate) async fn cut_off_follower(cluster: &Cluster) -> Result<usize> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_that_is_cut_off_is_believed_only_if_no_other_node_answers() -> Result<()> {
-    let cluster = Cluster::with_links(Version::Current, 3, Configuration::short_times()).await?;
+    let cluster = Cluster::with_links(3, Configuration::short_times()).await?;
     let series = cluster.client()?.series("daily");
     series.publish(list(1)).await?;
     series.publish(list(2)).await?;

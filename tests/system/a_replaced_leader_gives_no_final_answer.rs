@@ -6,7 +6,6 @@ use anyhow::{Context as _, Result, ensure};
 use futures::{FutureExt as _, future::join_all};
 use silhouette_client::RoundSpec;
 use silhouette_harness::{
-    binaries::Version,
     cluster::Cluster,
     configuration::Configuration,
     keys::{SLOTS, has_key},
@@ -20,7 +19,7 @@ use silhouette_proto::v1;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_call_is_refused_or_answered_from_its_outdated_state() -> Result<()> {
-    let mut cluster = Cluster::with_links(Version::Current, 3, Configuration::short_times()).await?;
+    let mut cluster = Cluster::with_links(3, Configuration::short_times()).await?;
     let (ready, _) = published(&cluster, "deleted-later", &RoundSpec::for_workers(1), 1).await?;
     let spec = RoundSpec::for_workers(1).deadline(Duration::from_millis(1));
     cluster.client()?.start_round("failed", &spec).await?;

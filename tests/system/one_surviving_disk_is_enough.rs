@@ -9,7 +9,6 @@ use silhouette_client::{
     lists::{KeyKind, ListBuilder, SigningKey},
 };
 use silhouette_harness::{
-    binaries::Version,
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
@@ -104,7 +103,7 @@ async fn members_that_do_not_answer_must_be_declared_lost_and_the_command_can_be
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_is_cut_off_is_not_recovered_while_the_others_answer() -> Result<()> {
-    let cluster = Cluster::with_links(Version::Current, 3, Configuration::short_times()).await?;
+    let cluster = Cluster::with_links(3, Configuration::short_times()).await?;
     let cut_off = cluster.follower().await?;
     cluster.links()?.isolate(cut_off);
     until_without_leader(&cluster, cut_off).await?;

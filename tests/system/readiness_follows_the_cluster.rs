@@ -12,7 +12,6 @@ use std::{
 use anyhow::{Context as _, Result, bail, ensure};
 use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
-    binaries::Version,
     cluster::Cluster,
     configuration::Configuration,
     isolation::isolated,
@@ -160,7 +159,7 @@ fn a_leader_that_is_cut_off_leaves_service_and_another_leads() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_that_hears_its_leader_but_cannot_reach_it_is_not_ready() -> Result<()> {
-    let cluster = Cluster::with_links(Version::Current, 3, Configuration::short_times()).await?;
+    let cluster = Cluster::with_links(3, Configuration::short_times()).await?;
     let (leader, follower) = (cluster.leader().await?, cluster.follower().await?);
     cluster.links()?.hold(follower, leader);
     eventually("the follower says why it is not ready", async || {

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use silhouette_client::{Client, RoundSpec};
 use silhouette_harness::{
-    binaries::Version,
     cluster::Cluster,
     waiting::within,
     wire::{self, Wire},
@@ -30,7 +29,7 @@ pub(crate) async fn measure(report: &mut Report) -> Result<()> {
 /// Kills leaders. A successor should not wait for the election timeout of one second.
 async fn distant_failover(report: &mut Report) -> Result<()> {
     const TRIALS: usize = 9;
-    let mut cluster = Cluster::with_links(Version::Current, 3, configuration()).await?;
+    let mut cluster = Cluster::with_links(3, configuration()).await?;
     for delay in [15, 40, 100] {
         cluster.links()?.delay_all(Duration::from_millis(delay));
         let (mut seconds, mut in_one_term) = (Vec::new(), 0);

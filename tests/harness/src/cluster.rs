@@ -66,8 +66,8 @@ impl Cluster {
         Self::unstarted(size, configuration)?.run(version).await
     }
 
-    /// The same with [links](Self::links) that can be slow.
-    pub async fn with_links(version: Version, size: usize, configuration: Configuration) -> Result<Self> {
+    /// A ready cluster of this many nodes, with [links](Self::links) that can be slow.
+    pub async fn with_links(size: usize, configuration: Configuration) -> Result<Self> {
         let mut cluster = Self::unstarted(size, configuration)?;
         let mut addresses = Vec::new();
         for node in &mut cluster.nodes {
@@ -76,13 +76,13 @@ impl Cluster {
             addresses.push((proxy, node.addresses().peer));
         }
         cluster.links = Some(Links::start(&addresses));
-        cluster.run(version).await
+        cluster.run(Version::Current).await
     }
 
-    /// Current nodes with such links, and with [syncs](Self::syncs) that can hang.
+    /// The same, with [syncs](Self::syncs) that can hang.
     pub async fn with_links_and_syncs(size: usize, configuration: Configuration) -> Result<Self> {
         let syncs = HangingSyncs::new()?;
-        let mut cluster = Self::with_links(Version::Current, size, syncs.attach(configuration)).await?;
+        let mut cluster = Self::with_links(size, syncs.attach(configuration)).await?;
         cluster.syncs = Some(syncs);
         Ok(cluster)
     }

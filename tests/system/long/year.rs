@@ -18,9 +18,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use fastrand::Rng;
 use serde_json::json;
-use silhouette_harness::{
-    SlowLink, binaries::Version, cluster::Cluster, configuration::Configuration, needs, needs::Need, node::Node,
-};
+use silhouette_harness::{SlowLink, cluster::Cluster, configuration::Configuration, needs, needs::Need, node::Node};
 use silhouette_tests::system::{is_soak, seeds};
 
 use self::{
@@ -60,7 +58,7 @@ impl Year {
         let configuration = Configuration::short_times()
             .time("encoding.rehash_interval", CHECK_INTERVAL)
             .number("rounds.tombstone_ms", TOMBSTONE_MS);
-        let cluster = Cluster::with_links(Version::Current, 3, configuration).await?;
+        let cluster = Cluster::with_links(3, configuration).await?;
         if form == Form::SignedParts {
             cluster.control().run(&["cluster", "limits", ROUND_LIMIT]).await?.succeeded()?;
         }

@@ -178,7 +178,7 @@ def test_a_part_is_replaced_while_it_is_open_and_keeps_its_ledger(tmp_path: Path
         edges = [("ann", "bo"), ("ann", "ed"), ("bo", "fay")]
         return sg.Partition.create(tmp_path / "all.txt", edges, own=arguments["vertices"], **arguments)
 
-    with pytest.raises(ValueError, match=r"2 of the contacts .* skip_undeclared=True"):
+    with pytest.raises(ValueError, match=r"2 of the contacts .*skip_undeclared=True"):
         create(vertices=["ann", "bo"], budget=2)
     with pytest.warns(sg.GraphWarning, match="2 of the contacts"):
         first = create(vertices=["ann", "bo"], budget=2, skip_undeclared=True)
@@ -208,7 +208,7 @@ def test_vertices_from_a_partys_own_graph_warn(tmp_path: Path) -> None:
 
 def test_a_new_ledger_beside_a_spent_one_for_the_same_vertices_warns(tmp_path: Path) -> None:
     sg.in_memory().degrees(sg.Partition(*sg.split([(1, 2)], 1, tmp_path, vertices=[1, 2], budget=1)), epsilon=1)
-    warning = r"0\.ledger has spent 1 of 1 .* replace=True"
+    warning = r"0\.ledger has spent 1 of 1 .*replace=True"
     with pytest.warns(sg.GraphWarning, match=warning):
         sg.split([(1, 2)], to=tmp_path, vertices={1: "north", 2: "south"}, budget=1)
     with pytest.warns(sg.GraphWarning, match=warning):

@@ -182,7 +182,7 @@ OUTGOING = list(PAYMENTS.out_edges(SOUTH))
 @pytest.mark.parametrize(
     ("edges", "warning"),
     [
-        (OUTGOING, "incoming edges may be missing.* replace=True"),
+        (OUTGOING, "incoming edges may be missing.*replace=True"),
         (nx.DiGraph(OUTGOING), "incoming edges may be missing"),
         (pd.DataFrame(list(PAYMENTS.in_edges(SOUTH)), columns=["from", "to"]), "outgoing edges may be missing"),
         ([], "none of this party's vertices has an edge"),

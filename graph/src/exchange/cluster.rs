@@ -164,7 +164,8 @@ pub enum Warning {
     /// Another worker reads by queries, so this one gets fewer releases than it would have made.
     #[error(
         "{worker} reads by queries, so the run has one release instead of two, which can double this worker's error; a \
-         new run with --releases 2 avoids that, but lowers core numbers to about the number of queries"
+         new run with --releases 2 (releases=2 in Python) avoids that, but lowers core numbers to about the number \
+         of queries"
     )]
     OneRelease {
         /// The worker with the fewest queries.

@@ -19,12 +19,13 @@ pub enum ExchangeError {
     /// The vertices of the graph were taken from this worker's own edges.
     #[error(
         "the vertices of this graph come from its own edges, so a run would publish who the neighbours are; declare \
-         all vertices with Partition::of_party"
+         all vertices with Partition::of_party (Partition.create in Python)"
     )]
     VerticesNotDeclared,
     /// The ledger is in memory.
     #[error(
-        "a run over a cluster needs a ledger on disk, or a restart would forget what was spent; see Partition::save"
+        "a run over a cluster needs a ledger on disk, or a restart would forget what was spent; see Partition::save \
+         (Partition.create in Python)"
     )]
     NoLedger,
     /// The name of the run is not valid.

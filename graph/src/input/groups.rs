@@ -172,7 +172,7 @@ mod tests {
         for (text, column, message) in [
             ("ann a\nbo b\n", None, "1 of the graph's vertices have no group, such as cy"),
             ("name,team\nann,a\nbo,\ncy,a\n", None, "line 3 does not have"),
-            ("name,team,age\nann,a,1\n", None, "choose it with --by; the columns are name, team, age"),
+            ("name,team,age\nann,a,1\n", None, "choose it with --by (by= in Python); the columns are name, team, age"),
             ("name,team\nann,a\n", Some("taem"), "the columns are name, team"),
             ("ann red\nbo RED.\ncy blue\n", None, "\"RED.\" and \"red\" differ only in spelling"),
             ("ann \u{e9}\nbo e\u{301}\ncy blue\n", None, "differ only in spelling"),

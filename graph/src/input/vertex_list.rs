@@ -67,7 +67,7 @@ pub enum VertexListProblem {
     /// The column with the groups is missing or in doubt. The file has these column names.
     #[error("cannot tell which column has the groups; {}", match .0.as_slice() {
         [] => "give a vertex and its group in each line".to_owned(),
-        titles => format!("choose it with --by; the columns are {}", titles.join(", ")),
+        titles => format!("choose it with --by (by= in Python); the columns are {}", titles.join(", ")),
     })]
     NoGroups(Vec<String>),
     /// Two workers are probably one, with two spellings.

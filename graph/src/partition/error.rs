@@ -46,7 +46,7 @@ pub enum PartitionError {
     /// Edges have ends that are missing from the declared vertices. Show the message only to the owner of the edges.
     #[error(
         "{count} of the contacts {} not among the declared vertices, such as \"{}\"; declare them, or leave their edges \
-         out with --skip-undeclared",
+         out with --skip-undeclared (skip_undeclared=True in Python)",
         if *.count == 1 { "is" } else { "are" },
         .vertex.escape_debug()
     )]
@@ -66,7 +66,7 @@ pub enum PartitionError {
     #[error("there is no ledger to keep at {}; check the name, or move the ledger there", .0.display())]
     NoLedger(PathBuf),
     /// A partition was to be replaced, with another budget than its ledger has.
-    #[error("{} has a budget of {budget}, which cannot be changed; leave out --budget", .path.display())]
+    #[error("{} has a budget of {budget}, which cannot be changed; leave out the budget", .path.display())]
     OtherBudget {
         /// The ledger.
         path: PathBuf,
@@ -88,7 +88,8 @@ pub enum PartitionError {
 fn advice_about(path: &Path) -> &'static str {
     if Partition::is_part_file(path) || path.is_dir() && path.extension().is_some_and(|extension| extension == "ledger")
     {
-        "; add --replace to write the new edges and vertices, and keep the budget and what was spent"
+        "; add --replace (replace=True in Python) to write the new edges and vertices, and keep the budget and what \
+         was spent"
     } else {
         ", and is not a partition; remove the file, or choose another name"
     }

@@ -9,7 +9,8 @@ use crate::EdgeList;
 const DOZENS: usize = 24;
 
 const EMPTY: &str = "none of this party's vertices has an edge; if the export has failed, repeat it and make the \
-                     partition again with --replace before any run, since a spent budget does not come back";
+                     partition again with --replace (replace=True in Python) before any run, since a spent budget \
+                     does not come back";
 
 /// A row's ends as it has them, by their indices among the declared vertices.
 type Row = [usize; 2];
@@ -55,7 +56,7 @@ pub(super) fn doubt(part: &Partition, edges: &EdgeList, declared: &[Option<u64>]
     Some(format!(
         "every edge to another party {listed} at this party's vertex, so the {lacking} edges may be missing; a run \
          needs both directions, or it spends the budget on a wrong result. If they are missing, add them and make the \
-         partition again with --replace"
+         partition again with --replace (replace=True in Python)"
     ))
 }
 

@@ -34,7 +34,8 @@ impl Partition {
             };
             Some(format!(
                 "{} has spent {} of {budget} on {subject}, but a new ledger starts at 0; unless these are the edges of \
-                 another graph, delete the new files, and update the earlier ones with --replace",
+                 another graph, delete the new files, and update the earlier ones with --replace \
+                 (replace=True in Python)",
                 ledger.file_name()?.display(),
                 entries.iter().map(|entry| entry.epsilon).sum::<Epsilon>()
             ))

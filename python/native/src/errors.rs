@@ -35,7 +35,7 @@ impl From<Error> for Failure {
 
 impl Failure {
     pub(crate) fn invalid(error: &impl Display) -> Self {
-        Self::Client(Error::InvalidArgument(in_python(&error.to_string())))
+        Self::Client(Error::InvalidArgument(error.to_string()))
     }
 
     /// The exception, or the one that prevented its creation.
@@ -63,30 +63,6 @@ impl Failure {
         };
         exception.map_or_else(|failure| failure, PyErr::from_value)
     }
-}
-
-/// A message about a graph that names the arguments and functions of Python, and not those of Rust or the command line.
-#[pyfunction]
-pub(crate) fn in_python(message: &str) -> String {
-    const NAMES: [(&str, &str); 9] = [
-        ("--columns", "columns="),
-        ("--replace", "replace=True"),
-        ("--skip-undeclared", "skip_undeclared=True"),
-        ("--budget", "budget="),
-        ("--releases ", "releases="),
-        ("--by", "by="),
-        ("--worker or --own", "worker= or own="),
-        ("Partition::of_party", "Partition.create"),
-        ("Partition::save", "Partition.create"),
-    ];
-    let message = match message
-        .rsplit_once("--columns ")
-        .and_then(|(before, pair)| Some((before, pair.split_once(',')?)))
-    {
-        Some((before, (one, other))) if other.parse::<usize>().is_ok() => format!("{before}columns=({one}, {other})"),
-        _ => message.to_owned(),
-    };
-    NAMES.iter().fold(message, |message, (name, in_python)| message.replace(name, in_python))
 }
 
 /// Adds a note for a message that names the command line's options for lists.
@@ -198,7 +174,7 @@ impl From<ExchangeError> for Failure {
             ExchangeError::Incomplete(_) => "ROUND_INCOMPLETE",
             _ => "VALUES_MISFIT",
         };
-        Self::Graph(reason, in_python(&error.to_string()))
+        Self::Graph(reason, error.to_string())
     }
 }
 
@@ -226,7 +202,7 @@ impl From<LedgerError> for Failure {
 
 impl From<PartitionError> for Failure {
     fn from(error: PartitionError) -> Self {
-        let message = in_python(&error.to_string());
+        let message = error.to_string();
         match error {
             PartitionError::Ledger(error) => error.into(),
             PartitionError::Exists(_) | PartitionError::OtherParty(_) => Self::Graph("PARTITION_EXISTS", message),

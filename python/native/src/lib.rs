@@ -23,7 +23,6 @@ mod _native {
     use crate::{
         calls::Progress,
         client::Client,
-        errors::in_python,
         graph::{
             AgreedPlan, EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, cost_warning, find_shape,
             is_plot, plot, simulate, spreads,

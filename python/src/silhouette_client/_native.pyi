@@ -274,7 +274,6 @@ class Run:
 def find_shape(
     titles: list[str], rows: list[list[str]], is_array: bool, chosen: _Columns, declared: tuple[VertexList, bool] | None
 ) -> tuple[str, list[int], list[str]]: ...
-def in_python(message: str) -> str: ...
 def simulate(
     partition: Partition,
     algorithm: str,

@@ -189,12 +189,7 @@ def find_shape(
         rows, width = CORNER, CORNER + (margin == 1)
         titles, columns = titles[:width], columns[:width]
     cells = [list(map(as_text, row)) for row in zip(*(column[:rows].tolist() for column in columns), strict=True)]
-    shape, ends, doubts = _native.find_shape(list(map(str, titles)), cells, is_array, chosen, declared)
-
-    def by_title(advice: re.Match[str]) -> str:
-        return f"columns={tuple(titles[int(number) - 1] for number in advice.groups())}"
-
-    return shape, ends, [re.sub(r"--columns (\d+),(\d+)", by_title, doubt) if titles else doubt for doubt in doubts]
+    return _native.find_shape(list(map(str, titles)), cells, is_array, chosen, declared)
 
 
 def as_text(value: Any) -> str:

@@ -5,7 +5,7 @@ import warnings
 from collections.abc import Iterable
 from types import FrameType
 
-from silhouette_client import SilhouetteError, _native
+from silhouette_client import SilhouetteError
 
 
 class GraphError(SilhouetteError):
@@ -45,10 +45,10 @@ class GraphWarning(UserWarning):
 
 
 def warn(messages: Iterable[str]) -> None:
-    """Warns at the line that has called this package, with arguments in place of the command line's flags."""
+    """Warns at the line that has called this package."""
     frame: FrameType | None = sys._getframe()
     level = 1
     while frame and frame.f_globals.get("__package__") == __package__:
         frame, level = frame.f_back, level + 1
     for message in messages:
-        warnings.warn(_native.in_python(message), GraphWarning, level)
+        warnings.warn(message, GraphWarning, level)

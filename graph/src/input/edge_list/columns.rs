@@ -107,7 +107,7 @@ impl<'a> Body<'_, 'a> {
     /// The columns of the ends, and the doubts about them.
     pub(super) fn choose(&self) -> Result<([usize; 2], Vec<String>), EdgeListError> {
         const DOUBT: &str = "the column titles leave open which columns are the ends of an edge; if these are \
-                             the wrong ones, choose others with --columns";
+                             the wrong ones, choose others with --columns (columns= in Python)";
         let mut candidates = titles::candidates(&self.titles);
         if candidates.len() > 2 && candidates[0] == 0 && self.sample.len() >= MIN_ROWS && self.has_row_numbers() {
             candidates.remove(0);
@@ -203,7 +203,8 @@ impl<'a> Body<'_, 'a> {
         let (first, is_spaced) = (&self.sample[0], self.table.is_spaced());
         if let Some(Row { line, .. }) = self.sample.iter().find(|row| is_spaced && row.width != first.width) {
             return Ok(Some(format!(
-                "line {line} has another number of fields than the first edge; if that is right, pass --columns 1,2"
+                "line {line} has another number of fields than the first edge; if that is right, pass --columns 1,2 \
+                 (columns=(1, 2) in Python)"
             )));
         }
         // Column names that are not known occur nowhere else.
@@ -218,7 +219,8 @@ impl<'a> Body<'_, 'a> {
             || first.fields.len() > 2 && !is_spaced && titles::numbers_columns(first);
         Ok(may_be_titles.then(|| {
             format!(
-                "line {} was read as an edge; if it is a header row, remove it or pass its names to --columns",
+                "line {} was read as an edge; if it is a header row, remove it or pass its names to --columns \
+                 (columns= in Python)",
                 first.line
             )
         }))

@@ -63,15 +63,18 @@ fn better_column(body: &Body<'_, '_>, rows: &[Row<'_>], [one, other]: [usize; 2]
     let mut swaps = unused.iter().flat_map(|&column| [[column, one, other], [column, other, one]]);
     let [column, wrong, kept] =
         swaps.find(|swap| rows.len() >= MIN_ROWS && fits_better(swap))?.map(|column| column + 1);
-    let better = format!("--columns {},{}", column.min(kept), column.max(kept));
-    Some(format!("column {wrong} may have row numbers, times or relations instead of vertices; if so, pass {better}"))
+    let (first, second) = (column.min(kept), column.max(kept));
+    Some(format!(
+        "column {wrong} may have row numbers, times or relations instead of vertices; if so, pass --columns \
+         {first},{second} (in Python, columns=({first}, {second}), or their titles for a data frame)"
+    ))
 }
 
 /// Why two columns may not have vertices of one kind, by their values or their names.
 fn different_kinds(body: &Body<'_, '_>, rows: &[Row<'_>], ends: [usize; 2]) -> Option<String> {
-    const ADVICE: &str = "check that both are vertices, and choose them with --columns";
-    const MERGED: &str =
-        "equal numbers were read as one vertex; give one kind a prefix, or if they are one, pass --columns";
+    const ADVICE: &str = "check that both are vertices, and choose them with --columns (columns= in Python)";
+    const MERGED: &str = "equal numbers were read as one vertex; give one kind a prefix, or if they are one, pass --columns \
+         (columns= in Python)";
     let [ones, others] = body.hints.declared.is_none().then(|| ends.map(|column| values(rows, column)))?;
     let is_numeric = |values: &HashSet<&str>| values.iter().filter(|value| is_id(value)).count() * 2 > values.len();
     if overlap(&ones, &others) <= 0.05 && is_numeric(&ones) != is_numeric(&others) {

@@ -65,18 +65,26 @@ fn named_graph<'a>(
             _ if name.contains(char::is_control) => "a name has a line break or another control character; remove that",
             _ if SPREADSHEET_ERRORS.contains(&name) => "it has an error of a spreadsheet, such as #N/A; correct that",
             _ if hints.vouch_for(name) => continue,
-            _ if MISSING.contains(&name) => "it has a missing value such as NA; if that is a name, pass --columns",
+            _ if MISSING.contains(&name) => {
+                "it has a missing value such as NA; if that is a name, pass --columns \
+                 (columns= in Python)"
+            }
             _ if is_syntax(name) && !(may_be_cut_off && name.contains(char::is_alphabetic)) => {
                 "a field has an unmatched bracket or ends with punctuation; remove that, and put names such as the tuple \
-                 (0, 1) in double quotes; if it is a whole name, pass --columns"
+                 (0, 1) in double quotes; if it is a whole name, pass --columns (columns= in Python)"
             }
-            _ if is_time(name) => "it has a date or a time; choose the ends of the edges with --columns",
+            _ if is_time(name) => {
+                "it has a date or a time; choose the ends of the edges with --columns \
+                 (columns= in Python)"
+            }
             _ if is_id(name) => continue,
             _ if has_only_numbers && name.contains(['.', ',']) => {
-                "it has a fraction or several vertices in a field; write one edge per line, or choose its ends with --columns"
+                "it has a fraction or several vertices in a field; write one edge per line, or choose its ends with \
+                 --columns (columns= in Python)"
             }
             _ if has_few_words => {
-                "it has text, a sign or several vertices among numbers; if that is a name, pass --columns"
+                "it has text, a sign or several vertices among numbers; if that is a name, pass --columns \
+                 (columns= in Python)"
             }
             _ => continue,
         };

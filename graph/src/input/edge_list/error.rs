@@ -29,7 +29,7 @@ pub enum EdgeListError {
     /// A line has more or fewer fields than there are column names.
     #[error(
         "line {line} has {fields} fields, but there are {titles} column names; put names that contain the separator in \
-         double quotes, or choose columns by number with --columns"
+         double quotes, or choose columns by number with --columns (columns= in Python)"
     )]
     Fields {
         /// The line.
@@ -43,7 +43,7 @@ pub enum EdgeListError {
     #[error("line {0} opens a quote that is never closed")]
     OpenQuote(usize),
     /// It is not clear which columns have the ends of an edge.
-    #[error("cannot tell which two of {0} are the ends of an edge; choose them with --columns")]
+    #[error("cannot tell which two of {0} are the ends of an edge; choose them with --columns (columns= in Python)")]
     UnknownColumns(String),
     /// The columns that were asked for are not in the file.
     #[error("there are no columns {wanted}; the file has {found}")]
@@ -83,7 +83,7 @@ pub enum EdgeListError {
     /// The lines have different lengths, but some neighbours have no line of their own.
     #[error(
         "the lines could be edges or vertices with their neighbours; write one edge per line, or choose columns with \
-         --columns"
+         --columns (columns= in Python)"
     )]
     Ambiguous,
     /// The file has no edges.

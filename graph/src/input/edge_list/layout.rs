@@ -97,9 +97,10 @@ pub(super) fn read(table: &Table<'_>, hints: Hints<'_>) -> Read {
 
 /// Tells a matrix and an `edge_index` from rows of edges. A table that is small enough to be either gets a doubt.
 fn shape(body: &Body<'_, '_>, is_array: bool) -> Result<(Shape, Vec<String>), EdgeListError> {
-    const AS_COLUMNS: &str = "each column was read as an edge; if each of the two rows is one, pass --columns 1,2";
+    const AS_COLUMNS: &str = "each column was read as an edge; if each of the two rows is one, pass --columns 1,2 \
+                              (in Python, columns=(1, 2), or their titles for a data frame)";
     const AS_ROWS: &str = "each row was read as an edge, but the table may be a matrix or have an edge in each column; \
-                           if the rows are edges, choose their ends with --columns";
+                           if the rows are edges, choose their ends with --columns (columns= in Python)";
     let as_rows = |is_in_doubt: bool| {
         let (ends, mut doubts) = body.choose()?;
         doubts.extend(is_in_doubt.then(|| AS_ROWS.to_owned()));
@@ -136,7 +137,7 @@ fn shape(body: &Body<'_, '_>, is_array: bool) -> Result<(Shape, Vec<String>), Ed
     let is_binary = height > 2 && entries.all(|entry| matches!(weight(entry), Some(0.0 | 1.0)));
     let is_sparse = 3 * cells().filter(|cell| weight(cell) == Some(0.0)).count() > width * height;
     if is_binary || width >= height && (width > WIDE_EDGE || width == WIDE_EDGE && is_sparse) {
-        let advice = "write one edge per line, or choose two columns with --columns";
+        let advice = "write one edge per line, or choose two columns with --columns (columns= in Python)";
         return Err(EdgeListError::Foreign { format: "a matrix, but not like an adjacency matrix", advice });
     }
     as_rows(width == height && (is_sparse || !body.titles.is_empty()))
@@ -229,7 +230,7 @@ fn matrix(body: &Body<'_, '_>) -> Option<(Shape, Vec<String>)> {
     let is_certain = has_entries || has_names && (size > WIDE_EDGE || !is_numbered || body.titles[1] != "0");
     let doubt = match (has_names, is_certain) {
         (true, false) if size > WEIGHTED_EDGE => {
-            Some("the table was read as a matrix; if each row is an edge, pass --columns")
+            Some("the table was read as a matrix; if each row is an edge, pass --columns (columns= in Python)")
         }
         (_, false) => return None,
         (false, _) if is_ragged(&body.sample) => return None,

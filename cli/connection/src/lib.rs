@@ -1,7 +1,7 @@
 //! The flags with which `silhouettectl` and `silhouette-graph` reach a cluster.
 //!
-//! A program flattens [`Connection`] into its arguments, passes its command line through [`ignore_empty_variables`],
-//! and passes the client library's errors through [`with_flag_names`].
+//! A program flattens [`Connection`] into its arguments, and passes its command line through
+//! [`ignore_empty_variables`].
 //!
 //! # Invariants
 //! - A flag takes precedence over its environment variable.
@@ -258,11 +258,6 @@ pub fn ignore_empty_variables(command: Command) -> Command {
     })
 }
 
-/// Rewrites a message of the client library, which names settings of [`ClientBuilder`], so that it names their flags.
-pub fn with_flag_names(message: &str) -> String {
-    message.replace("`ca_certificate`", "--cacert").replace("`server_name`", "--server-name")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -319,9 +314,8 @@ mod tests {
     }
 
     #[test]
-    fn only_the_rewritten_message_names_a_flag() {
+    fn an_error_of_the_library_names_the_flag_and_the_setting() {
         let message = parse(command(), &["--server-name", "a"]).client().expect_err("TLS is off").to_string();
-        assert!(!message.contains("--"), "{message}");
-        assert!(with_flag_names(&message).ends_with("need --cacert"), "{message}");
+        assert!(message.contains("--cacert") && message.contains("`ca_certificate`"), "{message}");
     }
 }

@@ -6,7 +6,7 @@ use silhouette_client::{
     Error, Reason,
     lists::{InvalidKey, SpillError},
 };
-use silhouette_connection::{ConnectionError, with_flag_names};
+use silhouette_connection::ConnectionError;
 use silhouette_tls::TlsError;
 
 use crate::value_type::TypeMismatch;
@@ -187,59 +187,40 @@ impl Failure {
         match self {
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => None,
             Self::Call(error) => {
-                let message = with_flag_names(&error.to_string());
-                let reason = error.reason();
-                // The server's message may already say what to do.
-                let advice = advice(error).filter(|_| !message.contains(';'));
-                let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
-                Some(format!("{message}{advice} [{reason}]"))
+                let advice = advice(error).map(|advice| format!("; {advice}")).unwrap_or_default();
+                Some(format!("{error}{advice} [{}]", error.reason()))
             }
             _ => Some(self.to_string()),
         }
     }
 }
 
-/// What to do about an error, if the error itself does not say.
+/// Whether a URL did not lead to a server. The error then has its own advice, about the proxy or gateway on the way.
+pub(crate) fn is_about_url(error: &Error) -> bool {
+    matches!(error, Error::Unreachable { addresses: server, .. } | Error::Foreign { server, .. } if server.contains("://"))
+}
+
+/// What to do about an error. The messages of the reasons that are missing here already say so.
 fn advice(error: &Error) -> Option<&'static str> {
     Some(match error.known_reason()? {
-        _ if matches!(error, Error::TimedOut { cause: Some(_), .. }) => {
-            "check that server, or raise --timeout if the link is slow"
-        }
+        _ if is_about_url(error) => return None,
         Reason::Unreachable => "is a server running there? see --endpoints",
-        Reason::TimedOut => "repeat the command, or allow more time with --timeout",
-        Reason::NoLeader | Reason::NotLeader | Reason::StorageFailed => "see silhouettectl cluster status",
+        Reason::Foreign => "check --endpoints",
+        Reason::TimedOut => "to wait longer, raise --timeout",
+        Reason::NotLeader => "see silhouettectl cluster status",
         Reason::Inconsistent => "try another server, or see silhouettectl cluster status",
-        Reason::Busy
-        | Reason::Starting
-        | Reason::Draining
-        | Reason::ChangeInFlight
-        | Reason::ConfigurationChanged
-        | Reason::OutcomeUnknown => "repeat the command",
-        Reason::TlsRequired => "see --cacert",
         Reason::Unauthenticated | Reason::Forbidden => "see --token-file, --cert and --key",
-        Reason::Uninitialised => "create a cluster with silhouettectl cluster create",
-        Reason::ClusterForming
-        | Reason::MemberNotFound
-        | Reason::WrongMember
-        | Reason::WrongInstance
-        | Reason::Removed => "see silhouettectl cluster members",
+        Reason::Removed if matches!(error, Error::Refused(_)) => "see silhouettectl cluster members",
+        Reason::ClusterForming | Reason::MemberNotFound | Reason::WrongMember | Reason::WrongInstance => {
+            "see silhouettectl cluster members"
+        }
         Reason::NotCaughtUp => "wait until it has caught up; see silhouettectl cluster status",
-        Reason::RoundNotFound | Reason::RoundGone => "see silhouettectl round list",
+        Reason::RoundGone => "see silhouettectl round list",
         Reason::RoundIdRetired => "choose another id",
-        Reason::RoundNotReady => "wait for it with silhouettectl round wait",
         Reason::RoundSpecDiffers => "see silhouettectl round describe, or choose another id",
         Reason::RoundClosed | Reason::RoundFailed | Reason::WorkerNotExpected => "see silhouettectl round describe",
-        Reason::DownloadsForbidden => "use --mode pir",
         Reason::RoundPlain => "leave out --mode pir",
-        Reason::RoundHashed => "use silhouettectl series get",
-        Reason::SeriesMixed => "give --keys for all lists of a series or for none",
-        Reason::ListReplaced => "see silhouettectl series list, and publish again if yours is the newer list",
         Reason::ListInService => "see silhouettectl series rollback",
-        Reason::ListNotSigned => "readers need the right --public-key, and the publisher needs --sign-with",
-        Reason::ListExpired => "check this machine's clock, or publish the list again",
-        Reason::ListTooShort => "check that the file is complete, or lower --min-keys",
-        Reason::ClientTooOld => "update silhouettectl",
-        Reason::Foreign => "check --endpoints",
         _ => return None,
     })
 }

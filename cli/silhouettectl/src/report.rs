@@ -17,7 +17,6 @@ use clap::Args;
 use futures::future::join;
 use serde::Serialize;
 use silhouette_client::{Address, Diagnostics, Error, LoggedChange, MemberId, Reason, Round};
-use silhouette_connection::with_flag_names;
 
 use crate::{
     cluster::{
@@ -268,8 +267,7 @@ impl NodeReport {
                 gaps: answer.gaps,
             },
             Err(error) => {
-                let error =
-                    ErrorReport { reason: error.reason().to_owned(), message: with_flag_names(&error.to_string()) };
+                let error = ErrorReport { reason: error.reason().to_owned(), message: error.to_string() };
                 Self { endpoint, error: Some(error), ..Self::default() }
             }
         }

@@ -6,7 +6,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches, builder::FalseyValueParser
 use parking_lot::Mutex;
 use serde::Serialize;
 use silhouette_client::{Address, Client, Error};
-use silhouette_connection::{Connection, with_flag_names};
+use silhouette_connection::Connection;
 use tokio::time::sleep;
 
 use crate::{
@@ -178,7 +178,7 @@ impl Session {
             sleep(LONG_WAIT / 10).await;
             let wait = self.client.lock().as_ref().and_then(|client| client.waiting_for(LONG_WAIT));
             if let Some(wait) = wait {
-                self.terminal.report_beside_bar(format_args!("still waiting for {}", with_flag_names(&wait)));
+                self.terminal.report_beside_bar(format_args!("still waiting for {wait}"));
                 return pending().await;
             }
         }

@@ -214,7 +214,8 @@ impl ClientBuilder {
         let exposes_token =
             |endpoint: &&Address| self.settings.token.is_some() && !self.settings.keeps_secrets(endpoint);
         if let Some(endpoint) = endpoints.iter().find(exposes_token) {
-            let remedy = if endpoint.is_url() { "use https" } else { "add `ca_certificate`" };
+            let remedy =
+                if endpoint.is_url() { "use https" } else { "add --cacert (`ca_certificate` in Rust and Python)" };
             let problem = format!("a token is not sent to {endpoint} in plaintext; {remedy}");
             return Err(Error::InvalidArgument(problem));
         }
@@ -227,7 +228,7 @@ impl Credentials {
     fn tls(&self) -> Result<Option<Connector>, Error> {
         let Some(authorities) = self.authorities.clone() else {
             if self.certificate.is_some() || self.server_name.is_some() {
-                let problem = "a certificate and a server name need `ca_certificate`";
+                let problem = "a certificate and a server name need --cacert (`ca_certificate` in Rust and Python)";
                 return Err(Error::InvalidArgument(problem.to_owned()));
             }
             return Ok(None);

@@ -132,5 +132,8 @@ async fn ask_confirmed_majority(
 }
 
 fn unconfirmed() -> Error {
-    Error::precondition(Reason::NoLeader, "no server confirms the list".to_owned())
+    Error::precondition(
+        Reason::NoLeader,
+        "no server confirms the list; check that a majority of the nodes is running".to_owned(),
+    )
 }

@@ -167,7 +167,10 @@ pub(super) fn judge_keys(pairs: &[(Vec<u8>, Vec<u8>)]) -> Option<Suspicion> {
 /// Fails if a list has fewer entries than its publisher demands.
 pub(super) fn check_min_keys(entries: u64, min_keys: Option<u64>) -> Result<(), Error> {
     match min_keys.filter(|least| entries < *least) {
-        Some(least) => Err(too_short(&format!("the list has {}, and --min-keys demands {least}", count(entries)))),
+        Some(least) => Err(too_short(&format!(
+            "the list has {}, and --min-keys demands {least}; check that the file is complete, or lower --min-keys",
+            count(entries)
+        ))),
         None => Ok(()),
     }
 }

@@ -179,7 +179,10 @@ fn problem(error: &io::Error, address: &str, dialing: &Dialing) -> TlsError {
             format!("{address} does not speak TLS; start it with --tls-dir, or accept plaintext in access.yaml")
         }
         _ if answers_in_plaintext(error) => {
-            format!("{address} does not speak TLS; leave out `ca_certificate`, or start the node with --tls-dir")
+            format!(
+                "{address} does not speak TLS; leave out --cacert (`ca_certificate` in Rust and Python), or \
+                 start the node with --tls-dir"
+            )
         }
         Some(Error::AlertReceived(AlertDescription::NoApplicationProtocol)) => {
             format!("it does not offer HTTP/2, which gRPC needs; {}", as_url())

@@ -95,7 +95,7 @@ impl ServerCertVerifier for NodeVerifier {
             Err(Error::InvalidCertificate(problem)) => {
                 let authorities = match self.expected {
                     Expected::Host if self.authorities.are_of_system() => SYSTEM_STORE,
-                    Expected::Host => "`ca_certificate`",
+                    Expected::Host => "--cacert (`ca_certificate` in Rust and Python)",
                     Expected::Node(_) => "ca.crt",
                 };
                 let expired = expired_intermediate(&problem, intermediates, system_time(now));
@@ -144,7 +144,7 @@ fn sentence(
         CertificateError::Other(OtherError(error)) if error.is::<TlsError>() => error.to_string(),
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => format!(
             "the node's certificate is for {}, not for {}; give the node a certificate with that name, or name the \
-             expected one with `server_name`",
+             expected one with --server-name (`server_name` in Rust and Python)",
             names(),
             dialled.to_str()
         ),

@@ -8,7 +8,6 @@ use std::{
 use humantime::format_rfc3339_seconds;
 use parking_lot::Mutex;
 use silhouette_client::{CheckedKeys, Client, Edition, Error, Mode, ProbeHistory, Reason, Series, lists::PublicKey};
-use silhouette_connection::with_flag_names;
 use tokio::{
     sync::Semaphore,
     time::{Instant, sleep, timeout_at},
@@ -18,6 +17,7 @@ use super::{
     check::{Check, MAX_KEYS},
     error::ApiError,
 };
+use crate::failure::is_about_url;
 
 /// How many keys of one series are checked at a time, which bounds the memory of their queries. Further checks wait.
 const KEYS_IN_FLIGHT: usize = 2 * MAX_KEYS;
@@ -187,12 +187,10 @@ impl ServedList {
 
     /// The client's error, with advice for whoever runs the agent.
     fn explain(&self, error: &Error) -> ApiError {
-        let message = with_flag_names(&error.to_string());
-        // An error about a proxy or gateway has more specific advice of its own.
-        let has_advice = message.contains(';') && !matches!(error, Error::Refused(_) | Error::Precondition { .. });
-        let advice = error.known_reason().and_then(|reason| advice(reason, self.source)).filter(|_| !has_advice);
+        let advice =
+            error.known_reason().and_then(|reason| advice(reason, self.source)).filter(|_| !is_about_url(error));
         let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
-        ApiError::unavailable(error.reason(), message + &advice)
+        ApiError::unavailable(error.reason(), format!("{error}{advice}"))
     }
 }
 

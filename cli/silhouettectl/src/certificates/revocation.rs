@@ -8,7 +8,6 @@ use std::time::SystemTime;
 use clap::Args;
 use serde::Serialize;
 use silhouette_client::{Client, Reason};
-use silhouette_connection::with_flag_names;
 use silhouette_tls::{Revocation, Revocations};
 
 use super::{
@@ -280,9 +279,9 @@ async fn replicate(session: &Session, client: &Client, plan: &Plan, report: &mut
             Ok(None) => "has no access control, so anyone can still use it".to_owned(),
             // The caller has revoked itself, and the node knows.
             Err(error) if error.known_reason() == Some(Reason::Unauthenticated) => continue,
-            Err(error) => with_flag_names(&format!(
-                "did not answer; it applies the revocation when it is in contact with the leader ({error})"
-            )),
+            Err(error) => {
+                format!("did not answer; it applies the revocation when it is in contact with the leader ({error})")
+            }
         };
         session.terminal.warn(&[format!("node {address} {problem}")]);
         report.unconfirmed_nodes.push(address.to_string());

@@ -5,7 +5,6 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use silhouette_client::TlsStatus;
-use silhouette_connection::with_flag_names;
 
 use super::{
     access::AccessFile,
@@ -139,10 +138,10 @@ async fn require_of_every_node(
             }
             Err(_) if holders.node_at(&members, address.as_str()).is_some_and(|node| holders.is_revoked(node)) => {}
             Err(error) => {
-                return Err(Failure::Rotation(with_flag_names(&format!(
+                return Err(Failure::Rotation(format!(
                     "node {address} does not answer: {error}; if it is gone for good, remove it with silhouettectl \
                      cluster remove"
-                ))));
+                )));
             }
         }
     }

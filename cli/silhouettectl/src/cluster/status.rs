@@ -13,7 +13,6 @@ use futures::future::join;
 use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_client::{ChainLink, CheckReason, Client, Error, MemberId, NodeStatus, Reason};
-use silhouette_connection::with_flag_names;
 use silhouette_tls::Life;
 use tokio::time::timeout;
 
@@ -125,7 +124,7 @@ async fn check_lists(session: &Session, client: &Client) -> Vec<Finding> {
     let limit = session.globals.connection.timeout().unwrap_or(LISTING_TIMEOUT);
     let problem = match timeout(limit, client.list_series()).await {
         Ok(Ok(series)) => return findings::expiring_lists(&series, SystemTime::now()),
-        Ok(Err(error)) => with_flag_names(&error.to_string()),
+        Ok(Err(error)) => error.to_string(),
         Err(_) => "no node listed them in time".to_owned(),
     };
     session.terminal.report_step(format_args!("note: the expiry of lists was not checked: {problem}"));
@@ -269,7 +268,7 @@ impl Node {
                     error.known_reason(),
                     Some(Reason::NotSecured | Reason::TlsRequired | Reason::Unauthenticated | Reason::Forbidden)
                 );
-                let refusal = is_denied.then(|| with_flag_names(&error.to_string()));
+                let refusal = is_denied.then(|| error.to_string());
                 Self { endpoint, refusal, error: Some(error.reason().to_owned()), ..Self::default() }
             }
         }

@@ -1,7 +1,7 @@
 //! `silhouettectl round wait`: waits until a round is Ready, and says which workers it is waiting for.
 
 use clap::Args;
-use silhouette_client::{Error, Phase, Round, Workers};
+use silhouette_client::{Phase, Round, Workers};
 
 use super::view::{RoundDocument, name};
 use crate::{
@@ -35,11 +35,8 @@ impl Wait {
         if let Some(time_limit) = session.globals.connection.timeout() {
             wait = wait.timeout(time_limit);
         }
-        let mut ready = wait.await;
+        let ready = wait.await;
         drop(bar);
-        if let Err(Error::TimedOut { cause: Some(cause), .. }) = &mut ready {
-            cause.push_str("; repeat the command, or allow more time with --timeout");
-        }
         let round = ready?;
         if round.workers_published < round.workers_expected {
             terminal.report_step(format_args!("{} was sealed early, with {}", round.id, round.describe_contributors()));

@@ -27,7 +27,6 @@ use std::{
 };
 
 use arguments::{Arguments, Command};
-use silhouette_connection::with_flag_names;
 use tokio::{runtime::Runtime, signal::ctrl_c, sync::Notify, time::sleep};
 
 /// Shells use the same code after Ctrl-C.
@@ -49,7 +48,7 @@ fn main() -> ExitCode {
         })
     });
     outcome.unwrap_or_else(|error| {
-        progress::report(&format!("error: {}", with_flag_names(&sentence(&error))));
+        progress::report(&format!("error: {}", sentence(&error)));
         ExitCode::FAILURE
     })
 }

@@ -174,9 +174,9 @@ pub struct NodeStatus {
     pub blocking_rounds: u32,
     /// Whether those rounds have reached the limit on open rounds, so that every new round is refused.
     pub blocks_all_rounds: bool,
-    /// If it has fenced itself and stopped serving: why, and what to do.
+    /// If it has fenced itself and stopped serving: why.
     pub fence: Option<String>,
-    /// Damage in its data directory that it cannot repair, and what to do. It keeps serving, but may not start again.
+    /// Damage in its data directory that it cannot repair. It keeps serving, but may not start again.
     pub storage_damage: Option<String>,
     /// Rounds whose data on this node is damaged and not repaired yet.
     pub degradations: Vec<Degradation>,

@@ -25,19 +25,18 @@ pub(super) fn health(report: &NodeReport) -> NodeHealth {
     NodeHealth {
         disk_fault: disk_fault.or_else(|| has_failed.then(|| "a write has failed".to_owned())),
         disk_reason: failed("disk").map(Check::reason).unwrap_or_default(),
-        fence: without_advice(&status.fence),
+        fence: unless_empty(&status.fence),
         unmet: TRANSIENT_CHECKS
             .iter()
             .find(|(name, _)| failed(name).is_some())
             .map(|(_, sentence)| (*sentence).to_owned()),
         damaged_round: status.degradations.first().map(|damage| truncated(&damage.round_id)),
-        storage_damage: without_advice(&status.storage_damage),
+        storage_damage: unless_empty(&status.storage_damage),
     }
 }
 
-/// A node's message without its last part, which says what to do where there is no operator.
-fn without_advice(message: &str) -> Option<String> {
-    (!message.is_empty()).then(|| truncated(message.rsplit_once("; ").map_or(message, |(why, _)| why)))
+fn unless_empty(message: &str) -> Option<String> {
+    (!message.is_empty()).then(|| truncated(message))
 }
 
 fn truncated(original: &str) -> String {
@@ -89,12 +88,9 @@ mod tests {
     }
 
     #[test]
-    fn a_fence_is_reported_without_the_advice_for_other_platforms() {
+    fn a_fence_is_reported_with_its_whole_cause() {
         let mut fenced = report(&[("not-fenced", "..")]);
-        fenced.status.fence =
-            "its pairs of round r cannot be read: bad; worse; replace this member with silhouettectl cluster add \
-             --replaces"
-                .to_owned();
+        fenced.status.fence = "its pairs of round r cannot be read: bad; worse".to_owned();
         assert_eq!(health(&fenced).fence.as_deref(), Some("its pairs of round r cannot be read: bad; worse"));
     }
 

@@ -34,11 +34,10 @@ impl fmt::Display for Fence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::InputDiffers { round } => {
-                write!(f, "its pairs of round {round} differ from those that a majority encoded")?;
+                write!(f, "its pairs of round {round} differ from those that a majority encoded")
             }
-            Self::PairsUnreadable { round, why } => write!(f, "its pairs of round {round} cannot be read: {why}")?,
+            Self::PairsUnreadable { round, why } => write!(f, "its pairs of round {round} cannot be read: {why}"),
         }
-        f.write_str("; replace this member with silhouettectl cluster add --replaces")
     }
 }
 
@@ -66,7 +65,7 @@ impl Store {
             return;
         }
         let Some(fence) = self.fence() else { return };
-        tracing::error!(%fence, "this member is fenced and no longer serves requests");
+        tracing::error!(%fence, "this member is fenced and no longer serves requests; replace it with silhouettectl cluster add --replaces");
         if let Err(error) = files::write(self.directory(), FILE, RECORD, fence) {
             tracing::error!(%error, "cannot save the fence; a restart would lift it");
         }

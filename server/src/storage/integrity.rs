@@ -36,10 +36,8 @@ impl StorageDamage {
 
 impl fmt::Display for StorageDamage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for problem in self.failed_repairs.iter().chain(&self.unreadable_tables) {
-            write!(f, "{}; ", problem.trim_end_matches('.'))?;
-        }
-        f.write_str("this member may not start again, so replace it")
+        let problems = self.failed_repairs.iter().chain(&self.unreadable_tables);
+        f.write_str(&problems.map(|problem| problem.trim_end_matches('.')).collect::<Vec<_>>().join("; "))
     }
 }
 

@@ -42,7 +42,7 @@ async fn is_fenced(node: &Node) -> Result<()> {
         Ok(status)
     })
     .await?;
-    ensure!(status.fence.contains("cluster add --replaces"), "its status says {:?}", status.fence);
+    ensure!(status.fence.contains("its pairs of round"), "its status says {:?}", status.fence);
     ensure!(wire.configuration().await?.members.len() == 3, "it still knows its cluster");
     eventually("the metric says so", async || {
         ensure!(node.metric("silhouette_member_fenced").await? > 0.0, "it does not");

@@ -108,11 +108,13 @@ fn client_at(version: u32) -> (Client, Calls) {
         let message = answer(method, version);
         let frame = Bytes::from([&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat());
         let status = http::HeaderMap::from_iter([(tonic::Status::GRPC_STATUS, 0.into())]);
-        ready(Ok::<_, Infallible>(http::Response::new(Full::new(frame).with_trailers(ready(Some(Ok(status)))))))
+        let body = Full::new(frame).with_trailers(ready(Some(Ok(status))));
+        ready(http::Response::builder().header(http::header::CONTENT_TYPE, "application/grpc").body(body))
     });
     let incoming = UnboundedReceiverStream::new(connections).map(Ok::<_, Infallible>);
     tokio::spawn(Server::builder().serve_with_incoming(service, incoming));
-    (Client::builder().endpoint(Simulation::start().address_of([&host])).build().expect("a client"), calls)
+    let address = Simulation::start().address_of([&host]);
+    (Client::builder().endpoint(address).build().expect("a client"), calls)
 }
 
 #[track_caller]

@@ -521,7 +521,7 @@ fn members_that_keep_the_cluster_below_the_minimum_version_are_named() {
     assert_eq!((pending.severity, pending.object.as_str()), (Severity::Error, "cluster/c1"));
     assert_eq!(pending.seen, "it has version 6, and cannot be raised to 7 because of members 2, 3");
     assert!(pending.matters.starts_with("writes wait"), "{pending:?}");
-    assert!(["start", "update", "remove"].iter().all(|remedy| pending.advice.contains(remedy)), "{pending:?}");
+    assert!(["start", "update", "replace"].iter().all(|remedy| pending.advice.contains(remedy)), "{pending:?}");
     assert!(found(6, &[3], "1.0.0").seen.ends_with("because of member 3"));
 
     let unhindered = found(6, &[], "1.0.0");

@@ -36,6 +36,8 @@ pub struct PublishedList {
     pub deleted: Vec<String>,
     /// What a hashed list costs its readers and nodes.
     pub cost: Option<ListCost>,
+    /// If a hashed list is suspiciously short: the rough number of entries in the list that it has replaced.
+    pub shrunk_from: Option<u64>,
 }
 
 /// Replaces the list of a series; made by [`Series::publish`], started by `.await`.
@@ -261,7 +263,7 @@ impl PublishList<'_> {
         let round = series.client.wait(round.uid).await?;
         let deleted = series.finish(&round).await?;
         series.client.cache.note_list(&series.name, &series.public_keys, &round.id);
-        Ok(PublishedList { round, pairs, deleted, cost: None })
+        Ok(PublishedList { round, pairs, deleted, cost: None, shrunk_from: None })
     }
 }
 

@@ -116,6 +116,8 @@ struct ListDocument<'a> {
     change: ChangeDocument<'a>,
     pairs: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
+    shrunk_from: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     hashed_list: Option<HashedListDocument>,
     #[serde(skip_serializing_if = "Option::is_none")]
     summary: Option<SummaryDocument>,
@@ -269,6 +271,7 @@ impl Publish {
         let document = ListDocument {
             change: ChangeDocument { series: &self.name, round_id: Some(&published.round.id), deleted },
             pairs: published.pairs,
+            shrunk_from: published.shrunk_from,
             hashed_list: published.round.hashed_list().as_ref().map(HashedListDocument::from),
             summary,
         };

@@ -86,20 +86,21 @@ impl Publisher {
     }
 
     /// Refuses a list that looks like a failed download, or that the readers of the list in service would refuse.
-    /// `manifest` is that of the list in service, if this client can read it.
+    /// `manifest` is that of the list in service, if this client can read it. If the new list is suspiciously short but may
+    /// be published, returns the rough length of that list.
     pub(super) fn check_successor(
         &self,
         list: &List,
         in_service: Option<&Round>,
         manifest: Option<&Manifest>,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<u64>, Error> {
         self.check_sources(list, manifest)?;
         let entries = list.summary().entries;
         check_min_keys(entries, self.options.min_keys)?;
         if self.options.min_keys.is_none() && entries == 0 {
             return Err(too_short("the list is empty; if that is right, pass --min-keys 0"));
         }
-        let Some(Round { id, .. }) = in_service else { return Ok(()) };
+        let Some(Round { id, .. }) = in_service else { return Ok(None) };
         let Some(manifest) = manifest else {
             let problem = format!(
                 "nothing was published: this client cannot read the manifest of {id}, so it cannot compare the lists; update it"
@@ -109,7 +110,8 @@ impl Publisher {
         let previous = HashedList::of(manifest);
         let previous_entries =
             manifest.rough_entries().or(Some(previous.entries).filter(|bound| *bound > MIN_CAPACITY));
-        if let Some(shrinkage) = previous_entries.and_then(|previous| Shrinkage::of(entries, id, previous)) {
+        let shrinkage = previous_entries.and_then(|previous| Shrinkage::of(entries, id, previous));
+        if let Some(shrinkage) = &shrinkage {
             if self.options.min_keys.is_none() && (shrinkage.has_halved() || shrinkage.is_notice()) {
                 return Err(shrinkage.refusal());
             }
@@ -140,7 +142,7 @@ impl Publisher {
         if old != new {
             self.warn(&format!("the keys of {id} are of the kind {old}, but the new ones are {new}"));
         }
-        Ok(())
+        Ok(shrinkage.and(previous_entries))
     }
 
     /// Refuses a list of which one source looks like a failed download, although the others may hide that in the total.

@@ -48,6 +48,7 @@ pub(super) struct Upload {
     limits: Limits,
     /// `None` if the list has values, or needs long fingerprints.
     bare_keys: Option<BareKeys>,
+    shrunk_from: Option<u64>,
 }
 
 /// What decides the memory of a list without values, besides the length of its fingerprints.
@@ -111,7 +112,7 @@ impl Publisher {
         self.options.baseline.map_or(Ok(()), |baseline| baseline.check(&earlier))?;
         let previous = in_service(&earlier);
         let manifest = previous.and_then(Round::manifest);
-        self.check_successor(&list, previous, manifest.as_ref())?;
+        let shrunk_from = self.check_successor(&list, previous, manifest.as_ref())?;
         self.warn_of_unusual_validity();
         self.series.warn_unless_verifiable(self.hashed.key.as_ref().map(SigningKey::public_key));
         let unchanged_since =
@@ -146,7 +147,7 @@ impl Publisher {
         let specs = plan.parts().into_iter().map(|size| self.spec_of(size, &limits));
         let spec = specs.collect::<Result<Vec<_>, _>>()?.swap_remove(0);
         let successor = Successor { unchanged_since, public_key: self.hashed.public_key };
-        Ok(Upload { earlier, plan: plan.into(), spec, successor, limits, bare_keys })
+        Ok(Upload { earlier, plan: plan.into(), spec, successor, limits, bare_keys, shrunk_from })
     }
 
     fn spec_of(&self, size: PartSize, limits: &Limits) -> Result<RoundSpec, Error> {
@@ -194,7 +195,7 @@ impl Publisher {
                 round.id, cost.parts
             ));
         }
-        Ok(PublishedList { round, pairs, deleted: changes.deleted, cost: Some(cost) })
+        Ok(PublishedList { round, pairs, deleted: changes.deleted, cost: Some(cost), shrunk_from: upload.shrunk_from })
     }
 
     /// Fills a part, uploads it, waits until it is Ready, and returns what the manifest says of it.

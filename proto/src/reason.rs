@@ -232,7 +232,7 @@ reasons! {
         Foreign = "FOREIGN", Unknown;
         /// An answer does not match its digest, or contradicts the protocol or an earlier answer.
         Inconsistent = "INCONSISTENT", DataLoss;
-        /// The node runs a version that does not have this call.
+        /// The nodes run a release that is too old for this client, or that does not have this call.
         Unimplemented = "UNIMPLEMENTED", Unimplemented;
         /// Creating the cluster cannot be resumed, because none of the endpoints is a voter.
         NoVoter = "NO_VOTER", FailedPrecondition;

@@ -113,7 +113,7 @@ pub enum ApiError {
     RoundPlain { id: RoundId },
     /// The caller would take the buckets of a hashed list for its pairs, and find no key.
     #[error(
-        "round {id} belongs to a hashed list; update this client or, if it is your own, call GetShape with accepts_hashed"
+        "round {id} belongs to a hashed list; if this client is old, update it, and otherwise call GetShape with accepts_hashed"
     )]
     HashedNotAccepted { id: RoundId },
     /// A download would begin past the end.

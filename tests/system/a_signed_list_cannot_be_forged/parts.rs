@@ -159,9 +159,9 @@ async fn no_altered_field_of_a_shared_response_shows_the_part() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_pretends_to_be_older_gets_only_copies_of_the_same_query() -> Result<()> {
+async fn a_response_that_answers_only_the_first_part_is_refused_for_every_key() -> Result<()> {
     let list = List::publish().await?;
-    ensure!(list.survives_change(|response| response.further_parts.clear()).await?);
+    ensure!(!list.survives_change(|response| response.further_parts.clear()).await?);
     list.publisher.cluster.passed();
     Ok(())
 }

@@ -108,7 +108,9 @@ fn after_redirect(origin: Option<&str>) -> String {
 fn advice(status: StatusCode, is_redirected: bool) -> &'static str {
     match status.as_u16() {
         401 | 403 if is_redirected => "credentials are not sent to another origin, so give the file's final URL",
-        401 | 403 => "check the credentials, and see --http-header-file",
+        401 | 403 => {
+            "check the credentials, and see --http-header-file (on Kubernetes, the entry headers of the Secret that secretName names)"
+        }
         429 => "repeat the command later, and download less often",
         408 | 500.. => "repeat the command later",
         _ => "check the URL",

@@ -40,7 +40,7 @@ pub(crate) use rules::Protection;
 use rules::{Presented, RemoteCertificate, Replicated, Rules, Standing};
 use silhouette_proto::v1;
 use silhouette_tls::{
-    Connector, Dialing, GrantWithShare, Revocations, Rights, Role, Stream, TlsError, WriteCheck, accept, series_pattern,
+    Connector, Dialing, Grant, Revocations, Rights, Role, Stream, TlsError, WriteCheck, accept, series_pattern,
 };
 pub(crate) use status::AccessStatus;
 use status::RecentAddresses;
@@ -79,7 +79,7 @@ pub(crate) struct Access {
     /// `None` without `--tls-dir`.
     shared: Option<Arc<Shared>>,
     /// The grant for a mirror's `--public-series`, if it has any.
-    public_series: Option<Arc<GrantWithShare>>,
+    public_series: Option<Arc<Grant>>,
     /// Covers the series of `--public-downloads`, if there are any.
     public_downloads: Option<Arc<Rights>>,
 }
@@ -284,7 +284,7 @@ impl Access {
         self.grants_of_anyone().iter().any(|grant| grant.rights.cover_round(round.as_str()))
     }
 
-    fn grants_of_anyone(&self) -> Vec<GrantWithShare> {
+    fn grants_of_anyone(&self) -> Vec<Grant> {
         let public_series = self.public_series.as_deref();
         match self.rules() {
             Some(rules) => rules.grants_of_anyone(public_series),

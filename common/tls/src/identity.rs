@@ -1,6 +1,6 @@
 //! Names of clusters and callers, and what callers may do.
 
-use std::{fmt, num::NonZeroU32, ops::Deref, str::FromStr};
+use std::{fmt, num::NonZeroU32, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
@@ -218,49 +218,21 @@ pub fn series_pattern(series: &str) -> Result<String, String> {
 
 /// Rights, with the share of a cluster that they may use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Grant {
     #[serde(flatten)]
     pub rights: Rights,
     /// The bytes of memory that all rounds which the rights cover may reserve together on each node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<u64>,
-}
-
-impl From<Rights> for Grant {
-    fn from(rights: Rights) -> Self {
-        Self { rights, memory: None }
-    }
-}
-
-/// A grant, with its share of the cluster's rounds. The share is not a field of [`Grant`], because released programs
-/// construct that.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct GrantWithShare {
-    #[serde(flatten)]
-    pub grant: Grant,
-    /// How many of the rounds that the rights cover may be Open or Sealed at a time.
+    /// How many of those rounds may be Open or Sealed at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open_rounds: Option<NonZeroU32>,
 }
 
-impl Deref for GrantWithShare {
-    type Target = Grant;
-
-    fn deref(&self) -> &Grant {
-        &self.grant
-    }
-}
-
-impl From<Grant> for GrantWithShare {
-    fn from(grant: Grant) -> Self {
-        Self { grant, open_rounds: None }
-    }
-}
-
-impl From<Rights> for GrantWithShare {
+impl From<Rights> for Grant {
     fn from(rights: Rights) -> Self {
-        Grant::from(rights).into()
+        Self { rights, memory: None, open_rounds: None }
     }
 }
 

@@ -54,7 +54,7 @@ pub use chain::Chain;
 pub use connector::{Connector, Dialing, Stream, WriteCheck, accept};
 pub use credentials::{ClientFiles, NodeCredentials, NodeFiles, OptionalFiles};
 pub use dialer::Dialer;
-pub use identity::{ANY_NAME, ClusterName, Grant, GrantWithShare, Identity, Rights, Role, series_pattern};
+pub use identity::{ANY_NAME, ClusterName, Grant, Identity, Rights, Role, series_pattern};
 pub use names::{NamePattern, NodeNames};
 #[cfg(feature = "access-control")]
 pub use policy::{Denied, Policy};

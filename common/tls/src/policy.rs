@@ -7,8 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
 
 use crate::{
-    ANY_NAME, Certificate, ClusterName, Grant, GrantWithShare, Identity, NamePattern, NodeNames, Revocation,
-    Revocations, Rights, Role, Subject, TokenError, TokenKeys, VerifiedToken, series_pattern,
+    ANY_NAME, Certificate, ClusterName, Grant, Identity, NamePattern, NodeNames, Revocation, Revocations, Rights, Role,
+    Subject, TokenError, TokenKeys, VerifiedToken, series_pattern,
 };
 
 /// Why the holder of a valid token has no rights.
@@ -201,7 +201,7 @@ impl Policy {
 
     /// All rights that a certificate gives, and the name for which it has the first of them. `None` if it names no node
     /// and no caller of this cluster.
-    pub fn grants_of_certificate(&self, certificate: &Certificate) -> Option<(String, Vec<GrantWithShare>)> {
+    pub fn grants_of_certificate(&self, certificate: &Certificate) -> Option<(String, Vec<Grant>)> {
         if let Some(identity) = certificate.identity().filter(|identity| identity.cluster == *self.cluster()) {
             return Some((identity.to_string(), vec![Rights::from(identity).into()]));
         }
@@ -216,14 +216,13 @@ impl Policy {
     }
 
     /// All rights that a token gives; at least one grant.
-    pub fn grants_of_token(&self, token: VerifiedToken) -> Result<Vec<GrantWithShare>, Denied> {
+    pub fn grants_of_token(&self, token: VerifiedToken) -> Result<Vec<Grant>, Denied> {
         if self.revoked.covers(&token.credential()) {
             return Err(Denied::Revoked);
         }
         let (account, pod) = match token.subject {
             Subject::Rights(rights) => {
-                let grant = Grant { rights, memory: token.memory };
-                return Ok(vec![GrantWithShare { grant, open_rounds: token.open_rounds }]);
+                return Ok(vec![Grant { rights, memory: token.memory, open_rounds: token.open_rounds }]);
             }
             Subject::ServiceAccount { account, pod } => (account, pod),
         };
@@ -243,13 +242,13 @@ impl Policy {
     }
 
     /// The rights of callers without credentials, who may only look keys up.
-    pub fn grants_of_anyone(&self) -> impl Iterator<Item = GrantWithShare> {
+    pub fn grants_of_anyone(&self) -> impl Iterator<Item = Grant> {
         self.file.grants.iter().filter(|rule| rule.anyone).map(|rule| rule.grant(None))
     }
 
     /// The first of [`Self::grants_of_certificate`].
     pub fn rights_of_certificate(&self, certificate: &Certificate) -> Option<Rights> {
-        self.grants_of_certificate(certificate).map(|(_, mut grants)| grants.swap_remove(0).grant.rights)
+        self.grants_of_certificate(certificate).map(|(_, mut grants)| grants.swap_remove(0).rights)
     }
 }
 
@@ -298,9 +297,9 @@ impl Rule {
         self.host.clone().map(NamePattern::Host).or_else(|| self.uri.clone().map(NamePattern::Uri))
     }
 
-    fn grant(&self, worker: Option<String>) -> GrantWithShare {
-        let grant = Grant { rights: Rights { role: self.role, worker, rounds: self.patterns() }, memory: self.memory };
-        GrantWithShare { grant, open_rounds: self.open_rounds }
+    fn grant(&self, worker: Option<String>) -> Grant {
+        let rights = Rights { role: self.role, worker, rounds: self.patterns() };
+        Grant { rights, memory: self.memory, open_rounds: self.open_rounds }
     }
 }
 
@@ -379,7 +378,7 @@ mod tests {
         let rights = |series| {
             let yaml =
                 format!("cluster: blue\nrevoked: []\ngrants: [{{anyone: true, role: reader, series: {series}}}]");
-            read(&yaml).expect("it is valid").grants_of_anyone().next().expect("there is one").grant.rights
+            read(&yaml).expect("it is valid").grants_of_anyone().next().expect("there is one").rights
         };
         assert!(rights("[blocklist]").cover_round("blocklist/7"));
         for other in ["blocklist", "blocklist/eu/1", "blocklist/secret", "blocklists/1", "old/blocklist/1"] {

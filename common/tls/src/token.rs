@@ -16,7 +16,7 @@ use rcgen::KeyPair;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use zeroize::Zeroizing;
 
-use crate::{ClusterName, Credential, Grant, GrantWithShare, Rights, TlsError, format_time};
+use crate::{ClusterName, Credential, Grant, Rights, TlsError, format_time};
 
 /// A private key that signs tokens.
 pub struct TokenKey(EncodingKey);
@@ -34,7 +34,7 @@ struct Claims {
     nbf: u64,
     jti: String,
     #[serde(flatten)]
-    grant: GrantWithShare,
+    grant: Grant,
 }
 
 impl TokenKey {
@@ -61,7 +61,7 @@ impl TokenKey {
     pub fn sign(
         &self,
         cluster: &ClusterName,
-        rights: impl Into<GrantWithShare>,
+        rights: impl Into<Grant>,
         valid: &Range<SystemTime>,
     ) -> Result<(String, String), TlsError> {
         /// The first digit is a letter, since YAML would take some ids for numbers.
@@ -187,7 +187,7 @@ impl TokenKeys {
         let audience = cluster.audience();
         if let Some(claims) = check::<Claims>(&self.own, token, &audience)? {
             let Claims { jti, nbf, exp, grant, .. } = claims;
-            let GrantWithShare { grant: Grant { rights, memory }, open_rounds } = grant;
+            let Grant { rights, memory, open_rounds } = grant;
             let (subject, valid_from, expires) = (Subject::Rights(rights), at(nbf), at(exp));
             return Ok(VerifiedToken { id: Some(jti), valid_from, expires, subject, memory, open_rounds });
         }

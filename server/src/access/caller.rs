@@ -6,7 +6,7 @@ use std::{fmt, sync::Arc};
 
 use http::HeaderMap;
 use silhouette_proto::{CLIENT_VERSION_HEADER, SERIES_WORKER};
-use silhouette_tls::{ANY_NAME, Grant, GrantWithShare, Rights, Role};
+use silhouette_tls::{ANY_NAME, Grant, Rights, Role};
 
 use super::{Facts, principal::Principal};
 use crate::{
@@ -49,7 +49,7 @@ impl Caller {
     }
 
     /// The same caller with only this grant for anyone, unless it has grants of its own.
-    pub(super) fn limited_to(mut self, grant: &GrantWithShare) -> Self {
+    pub(super) fn limited_to(mut self, grant: &Grant) -> Self {
         if self.principal.grants.is_none() {
             (self.principal.grants, self.principal.public_grants) = (Some(Vec::new()), vec![grant.clone()]);
         }
@@ -90,15 +90,15 @@ impl Caller {
     }
 
     fn any_grant(&self, allows: impl Fn(&Grant) -> bool) -> bool {
-        self.principal.grants.is_none() || self.all_grants().any(|grant| allows(grant))
+        self.principal.grants.is_none() || self.all_grants().any(allows)
     }
 
     /// Its own grants, and those that it has as anyone.
-    fn all_grants(&self) -> impl Iterator<Item = &GrantWithShare> {
+    fn all_grants(&self) -> impl Iterator<Item = &Grant> {
         self.grants().iter().chain(&self.principal.public_grants)
     }
 
-    fn grants(&self) -> &[GrantWithShare] {
+    fn grants(&self) -> &[Grant] {
         self.principal.grants.as_deref().unwrap_or_default()
     }
 
@@ -108,7 +108,7 @@ impl Caller {
     }
 
     fn any_own_grant(&self, allows: impl Fn(&Grant) -> bool) -> bool {
-        !self.is_anonymous && (self.principal.grants.is_none() || self.grants().iter().any(|grant| allows(grant)))
+        !self.is_anonymous && (self.principal.grants.is_none() || self.grants().iter().any(allows))
     }
 
     /// Whether the caller may use this round by its own rights, and not only as a member of the public.
@@ -264,7 +264,7 @@ impl Caller {
 }
 
 /// Fails if the rounds of a grant have used up their share of the open rounds, or the same share of all rounds.
-fn check_share(grant: &GrantWithShare, state: &State) -> Result<(), ApiError> {
+fn check_share(grant: &Grant, state: &State) -> Result<(), ApiError> {
     let Some(open_limit) = grant.open_rounds.map(|count| u64::from(count.get())) else { return Ok(()) };
     let limits = state.limits();
     let limit = open_limit * u64::from(limits.max_rounds) / u64::from(limits.max_open_rounds.max(1));
@@ -280,7 +280,7 @@ fn check_share(grant: &GrantWithShare, state: &State) -> Result<(), ApiError> {
 
 /// Fails if a new round and its further parts need more memory than a grant has left.
 fn check_memory(
-    grant: &GrantWithShare,
+    grant: &Grant,
     state: &State,
     id: &RoundId,
     spec: &RoundSpec,
@@ -298,7 +298,7 @@ fn check_memory(
 }
 
 /// The patterns of rounds in these grants, as a list.
-fn patterns<'a>(grants: impl IntoIterator<Item = &'a GrantWithShare>) -> String {
+fn patterns<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
     grants
         .into_iter()
         .flat_map(|grant| grant.rights.rounds.iter().flatten())

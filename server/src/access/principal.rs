@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{HeaderMap, HeaderValue};
 use serde::{Deserialize, Serialize};
 use silhouette_tls::{
-    Credential, GrantWithShare,
+    Credential, Grant,
     Role::{self, Administrator, Coordinator, Mirror, Node, Operator, Publisher, Reader, Worker},
 };
 
@@ -25,10 +25,10 @@ pub(super) const PRINCIPAL: &str = "silhouette-principal";
 pub(super) struct Principal {
     pub(super) name: Option<String>,
     /// It may do what any one of these allows. `None` means everything.
-    pub(super) grants: Option<Vec<GrantWithShare>>,
+    pub(super) grants: Option<Vec<Grant>>,
     /// For a lookup: the grants for anyone, which by themselves allow no download. Lookups are never forwarded.
     #[serde(skip)]
-    pub(super) public_grants: Vec<GrantWithShare>,
+    pub(super) public_grants: Vec<Grant>,
     pub(super) credential: Option<Credential>,
     pub(super) address: Option<SocketAddr>,
 }
@@ -48,7 +48,7 @@ impl Principal {
     pub(super) fn for_method(mut self, path: &str) -> Result<Self, ApiError> {
         let Some(grants) = &mut self.grants else { return Ok(self) };
         let allowed = allowed_roles(path).unwrap_or_default();
-        let fits = |grant: &GrantWithShare| grant.rights.role == Node || allowed.contains(&grant.rights.role);
+        let fits = |grant: &Grant| grant.rights.role == Node || allowed.contains(&grant.rights.role);
         if grants.iter().any(fits) || !self.public_grants.is_empty() {
             grants.retain(fits);
             return Ok(self);

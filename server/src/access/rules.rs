@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::SystemTime};
 use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
 use parking_lot::Mutex;
 use silhouette_tls::{
-    Certificate, CertificateDer, Credential, Denied, GrantWithShare, NamePattern, Revocations, Rights, Role, Subject,
+    Certificate, CertificateDer, Credential, Denied, Grant, NamePattern, Revocations, Rights, Role, Subject,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -67,7 +67,7 @@ pub(super) struct Presented {
     /// Whether the call is part of a lookup, which a grant may allow to anyone. So is a download, if some are public.
     pub(super) is_lookup: bool,
     /// The grant for a mirror's `--public-series`.
-    pub(super) public_series: Option<Arc<GrantWithShare>>,
+    pub(super) public_series: Option<Arc<Grant>>,
     /// Whose call it is, according to the node that has forwarded it.
     on_behalf_of: Option<Principal>,
 }
@@ -208,7 +208,7 @@ impl Rules {
     }
 
     /// A mirror's public series if it has any, and otherwise the grants for anyone in `access.yaml`.
-    pub(super) fn grants_of_anyone(&self, public_series: Option<&GrantWithShare>) -> Vec<GrantWithShare> {
+    pub(super) fn grants_of_anyone(&self, public_series: Option<&Grant>) -> Vec<Grant> {
         public_series.map_or_else(|| self.files.policy.grants_of_anyone().collect(), |grant| vec![grant.clone()])
     }
 

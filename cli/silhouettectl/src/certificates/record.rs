@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use silhouette_tls::{GrantWithShare, Revocation};
+use silhouette_tls::{Grant, Revocation};
 
 use super::folder::Folder;
 use crate::failure::Failure;
@@ -47,7 +47,7 @@ pub(crate) struct IssuedCertificate {
 pub(crate) struct IssuedToken {
     pub(crate) id: String,
     #[serde(flatten)]
-    pub(crate) grant: GrantWithShare,
+    pub(crate) grant: Grant,
     #[serde(with = "rfc3339")]
     pub(crate) expires: SystemTime,
 }

@@ -3,7 +3,7 @@
 use std::{num::NonZeroU32, time::Duration};
 
 use clap::Args;
-use silhouette_tls::{Authority, Grant, GrantWithShare, Rights, Role, TokenKey, series_pattern};
+use silhouette_tls::{Authority, Grant, Rights, Role, TokenKey, series_pattern};
 
 use crate::{
     certificates::{AccessFile, Directory, Event, IssuedToken, Record, validity},
@@ -98,8 +98,8 @@ impl Create {
         let grant = Grant {
             rights: Rights { role, worker: self.worker, rounds: self.rounds.or(self.series) },
             memory: self.memory,
+            open_rounds: self.open_rounds,
         };
-        let grant = GrantWithShare { grant, open_rounds: self.open_rounds };
         let valid = Authority::valid_for(self.valid);
         let (token, id) = key.sign(&cluster, grant.clone(), &valid)?;
         let issued = IssuedToken { id: id.clone(), grant, expires: valid.end };

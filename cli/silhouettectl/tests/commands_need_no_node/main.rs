@@ -95,7 +95,7 @@ fn a_token_gives_its_rights_under_the_access_rules_of_a_node() {
     let rules = fs::read(sandbox.folder.path().join("certs/node-1/access.yaml")).expect("the node has a copy");
     let policy = Policy::read(&rules).expect("the rules are valid");
     let grants = policy.grants_of_token(policy.verify(token.trim()).expect("the token is valid")).expect("grants");
-    let rights = &grants[0].grant.rights;
+    let rights = &grants[0].rights;
     assert_eq!((rights.role, rights.worker.as_deref()), (Role::Worker, Some("w3")));
     assert!(rights.cover_round("levels-1") && !rights.cover_round("degrees-1"));
 }

@@ -348,8 +348,8 @@ pub enum ApiError {
     },
     /// A member supports only earlier cluster versions.
     #[error(
-        "member {member} runs a version of silhouette that does not support cluster version {version}; install a \
-             later one there and repeat the call"
+        "member {member} last ran a release that does not support cluster version {version}; install a later one there, and \
+         start the node if it is down"
     )]
     VersionUnsupported {
         member: MemberId,

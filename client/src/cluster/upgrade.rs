@@ -71,7 +71,7 @@ impl Cluster {
                 let old: Vec<_> =
                     old.map(|member| format!("member {} ({})", member.id, member.addresses.client)).collect();
                 let problem = format!(
-                    "cluster version {version} needs a newer release of silhouette on {}; install it there first",
+                    "cluster version {version} needs a newer release of silhouette on {}; install it there, and start the node if it is down",
                     old.join(", ")
                 );
                 return Err(Error::precondition(Reason::VersionUnsupported, problem));

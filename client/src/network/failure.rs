@@ -175,8 +175,8 @@ impl AttemptErrors {
         if let Failure::Refused(refusal) = &failure {
             // A temporary refusal says more about the call than one that is only due to a single node's state.
             let is_temporary = |refusal: &Refusal| refusal.try_again() == TryAgain::Repeat;
-            // A referral to the leader must not hide which members the leader is waiting for.
-            let hides_upgrade = refusal.is(Reason::NotLeader)
+            // A node that is not the leader, or knows none, must not hide which members the leader is waiting for.
+            let hides_upgrade = (refusal.is(Reason::NotLeader) || refusal.is(Reason::NoLeader))
                 && self.refused.as_ref().is_some_and(|earlier| earlier.is(Reason::UpgradePending));
             if !hides_upgrade && (is_temporary(refusal) || !self.refused.as_ref().is_some_and(is_temporary)) {
                 self.refused = Some(refusal.clone());
@@ -292,9 +292,11 @@ mod tests {
         let down = Failure::NotSent("connection refused".to_owned());
         let error = conclude([refused(Reason::UpgradePending), down], true);
         assert_eq!((error.known_reason(), &*error.to_string()), (Some(Reason::UpgradePending), "sentence"));
-        // Publications go to the leader, to which the other nodes only refer them.
-        let error = conclude([refused(Reason::UpgradePending), refused(Reason::NotLeader)], true);
-        assert_eq!(error.known_reason(), Some(Reason::UpgradePending));
+        // A follower refers publications to the leader, and a member that is still joining knows no leader.
+        for later in [Reason::NotLeader, Reason::NoLeader] {
+            let error = conclude([refused(Reason::UpgradePending), refused(later)], true);
+            assert_eq!(error.known_reason(), Some(Reason::UpgradePending));
+        }
     }
 
     #[test]

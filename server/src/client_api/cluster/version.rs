@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use silhouette_proto::{MINIMUM_VERSION, v1};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
@@ -23,16 +23,24 @@ use crate::{
 /// Pause between a leader's attempts to raise the version of an old cluster. Writes wait meanwhile.
 const UPGRADE_PAUSE: Duration = Duration::from_millis(200);
 
+/// How long a new leader waits before it logs which members hold up the raise. Updated ones register their release meanwhile.
+const REGISTRATION_TIME: Duration = Duration::from_secs(3);
+
 /// Raises the version of a cluster that an earlier release created, if this member leads it. Returns once any leader has.
 pub(crate) async fn upgrade(node: NodeHandle, member: Member) {
     let consensus = &member.consensus;
+    let (mut logged, mut quiet_until) = (Vec::new(), Instant::now() + REGISTRATION_TIME);
     while consensus.state().awaits_upgrade() {
         let leads = consensus.leader_time().is_some();
         let asked = if leads { participants(&consensus.state()) } else { Vec::new() };
         // Without the lock, since a member that does not answer must remain removable.
         let refusals = refusals(&member, &asked, MINIMUM_VERSION, false).await;
         let blockers: Vec<_> = refusals.iter().map(|(blocker, _)| *blocker).collect();
-        if std::mem::replace(&mut *consensus.upgrade_blockers().lock(), blockers.clone()) != blockers {
+        consensus.upgrade_blockers().lock().clone_from(&blockers);
+        if !leads {
+            quiet_until = Instant::now() + REGISTRATION_TIME;
+        }
+        if Instant::now() >= quiet_until && std::mem::replace(&mut logged, blockers.clone()) != blockers {
             for (_, why) in &refusals {
                 tracing::warn!(%why, "cannot raise the cluster's version, so writes have to wait");
             }

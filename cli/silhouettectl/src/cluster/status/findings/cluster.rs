@@ -436,7 +436,7 @@ fn upgrade_pending(evidence: &Evidence<'_>) -> Option<Finding> {
             "start each such member if it is down, update it if it runs an old release, or replace it with cluster \
                  add --replaces; the leader then raises the version by itself"
                 .to_owned(),
-        command: "silhouettectl version".to_owned(),
+        command: "silhouettectl cluster members".to_owned(),
         needs_leader: false,
     })
 }

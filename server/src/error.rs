@@ -261,6 +261,9 @@ pub enum ApiError {
     /// The cluster or a grant has too little memory for a round. The advice changes nothing but the message.
     #[error("{refusal}. {advice}")]
     WithMemoryAdvice { refusal: Box<Self>, advice: String },
+    /// A round would fit, but others have waited longer for room.
+    #[error("round {id} waits in line behind other rounds, for which the cluster has no room yet")]
+    InLine { id: RoundId },
     /// A refusal for lack of room that other rounds are about to give back. It only adds a delay, after which clients retry.
     #[error(transparent)]
     Passing(Box<Self>),

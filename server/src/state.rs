@@ -21,7 +21,9 @@ mod command;
 mod due;
 mod encoding_plan;
 mod ended;
+mod growth;
 mod index;
+mod layout;
 mod limits;
 mod lists;
 mod lookup;
@@ -61,7 +63,7 @@ pub use round::{
 use serde::{Deserialize, Serialize};
 pub use silhouette_proto::LATEST_VERSION;
 pub use snapshot::Snapshot;
-pub use spec::{AbsentKeys, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec, ValueType};
+pub use spec::{AbsentKeys, Choices, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec, ValueType};
 use tombstone::Tombstones;
 
 use crate::ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid};

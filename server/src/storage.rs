@@ -15,7 +15,7 @@
 //! Invariants:
 //! * a round's key is on disk before the first log entry of that round;
 //! * a round's secrets (pairs, cell seeds, digests of publications) are stored in the database, in log and state alike,
-//!   only encrypted with that key;
+//!   only encrypted with that key; the receipts that outlast it are encrypted with the key of the encoding;
 //! * the replicated state and the index up to which it was applied are written together;
 //! * whatever a start reads is checked while the member runs;
 //! * a directory that was moved is never created again at its old path.

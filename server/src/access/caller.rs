@@ -248,6 +248,11 @@ impl Caller {
         self.grants().iter().any(|grant| grant.open_rounds.is_some() || grant.memory.is_some())
     }
 
+    /// Names the share that this round counts towards; empty if the caller has none for it.
+    pub(crate) fn share_of(&self, id: &RoundId) -> String {
+        patterns(self.grants_for(id).filter(|grant| grant.open_rounds.is_some() || grant.memory.is_some()))
+    }
+
     /// Fails if a new round would exceed the memory budget or the share of rounds of every grant that covers it.
     pub(crate) fn check_budget(
         &self,
@@ -256,10 +261,21 @@ impl Caller {
         spec: &RoundSpec,
         further_parts: u32,
     ) -> Result<(), ApiError> {
-        let covering = self.grants().iter().filter(|grant| grant.rights.cover_round(id.as_str()));
-        let outcomes = covering
-            .map(|grant| check_share(grant, state).and_then(|()| check_memory(grant, state, id, spec, further_parts)));
+        // The state refuses a spec that cannot be planned, and says why.
+        let bytes = || state.reservation_of(spec, further_parts).unwrap_or(0);
+        let outcomes = self
+            .grants_for(id)
+            .map(|grant| check_share(grant, state).and_then(|()| check_memory(grant, state, id, bytes)));
         outcomes.reduce(Result::or).unwrap_or(Ok(()))
+    }
+
+    /// Fails if a round cannot take further bytes within the memory budget of any grant that covers it.
+    pub(crate) fn check_growth(&self, state: &State, id: &RoundId, bytes: u64) -> Result<(), ApiError> {
+        self.grants_for(id).map(|grant| check_memory(grant, state, id, || bytes)).reduce(Result::or).unwrap_or(Ok(()))
+    }
+
+    fn grants_for(&self, id: &RoundId) -> impl Iterator<Item = &GrantWithShare> {
+        self.grants().iter().filter(|grant| grant.rights.cover_round(id.as_str()))
     }
 }
 
@@ -278,17 +294,15 @@ fn check_share(grant: &Grant, state: &State) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Fails if a new round and its further parts need more memory than a grant has left.
+/// Fails if a round needs more memory than a grant has left.
 fn check_memory(
     grant: &Grant,
     state: &State,
     id: &RoundId,
-    spec: &RoundSpec,
-    further_parts: u32,
+    bytes: impl FnOnce() -> u64,
 ) -> Result<(), ApiError> {
     let Some(budget) = grant.memory else { return Ok(()) };
-    // The state refuses a spec that cannot be planned, and says why.
-    let Some(bytes) = state.reservation_of(spec, further_parts) else { return Ok(()) };
+    let bytes = bytes();
     let own = state.live_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
     let limit = own.fold(budget, |left, round| left.saturating_sub(round.reserved_bytes()));
     if limit >= bytes {

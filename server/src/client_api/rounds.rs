@@ -3,6 +3,8 @@
 mod admission;
 mod batch;
 mod comparison;
+mod growth;
+mod line;
 mod manifest;
 mod memory_advice;
 mod publish;
@@ -50,7 +52,8 @@ pub struct RoundsService {
 impl RoundsService {
     pub fn new(node: NodeHandle) -> Self {
         let forwarder = Arc::new(Forwarder::new(&node));
-        Self { node, forwarder, starts: Starts::default() }
+        let starts = Starts::new(&node.settings().configuration.limits);
+        Self { node, forwarder, starts }
     }
 
     /// The caller of a request about this round. Fails if its role may not call the method.
@@ -98,7 +101,8 @@ impl Rounds for RoundsService {
         let header = publish::header(&mut parts, bounds).await?;
         match self.forwarder.route(&member, &caller, &metadata, Traffic::Streams).await? {
             Route::Local => {
-                let events = publish::publish(member, &caller, &header, parts, bounds).await?.inspect(move |event| {
+                let events = publish::publish(member, &caller, self.starts.clone(), &header, parts, bounds).await?;
+                let events = events.inspect(move |event| {
                     if let Ok(v1::PublishValuesResponse { event: Some(Event::Published(_)) }) = event {
                         caller.facts().succeeded();
                     }
@@ -129,7 +133,12 @@ impl Rounds for RoundsService {
         let forward = |leader, request| async move { RoundsClient::new(leader).seal_round(request).await };
         let caller = self.caller(&request, request.get_ref().round_uid.parse().ok().map(RoundName::Uid))?;
         self.forwarder
-            .execute(self.node.member()?, request, |member, request| seal(member, caller, request), forward)
+            .execute(
+                self.node.member()?,
+                request,
+                |member, request| seal(member, caller, request, &self.starts),
+                forward,
+            )
             .await
     }
 
@@ -180,10 +189,15 @@ async fn seal(
     member: Member,
     caller: Caller,
     request: v1::SealRoundRequest,
+    starts: &Starts,
 ) -> Result<v1::SealRoundResponse, ApiError> {
     let uid = uid(&request.round_uid)?;
     let decide = |state: &State| {
         caller.check_round(state, &RoundName::Uid(uid))?;
+        // Otherwise the round would lack the pairs of a worker only because memory was short.
+        if let Some(round) = state.live_round(uid).filter(|round| starts.line.is_waiting_to_grow(round)) {
+            return Err(ApiError::Passing(Box::new(ApiError::InLine { id: round.id().clone() })));
+        }
         is_open(state, uid)
     };
     if member.decide_write(decide, |is_open| *is_open).await? {

@@ -18,7 +18,8 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{Digest, RoundId, RoundUid, UploadId, WorkerName},
     state::{
-        AbsentKeys, Downloads, ExpectedWorkers, FieldViolation, Limits, OnConflict, OnDeadline, RoundSpec, ValueType,
+        AbsentKeys, Choices, Downloads, ExpectedWorkers, FieldViolation, Limits, OnConflict, OnDeadline, RoundSpec,
+        State, ValueType,
     },
     telemetry::record_round,
 };
@@ -76,6 +77,13 @@ pub(crate) struct StartRequest {
 }
 
 impl StartRequest {
+    /// Reads the request for a round that is to be started now.
+    pub(crate) fn for_new_round(request: &v1::StartRoundRequest, state: &State) -> Result<Self, ApiError> {
+        let mut start = Self::read(request, state.limits())?;
+        start.spec.choices.take_if(|_| !state.marks_rounds());
+        Ok(start)
+    }
+
     pub(crate) fn read(request: &v1::StartRoundRequest, limits: &Limits) -> Result<Self, ApiError> {
         let mut fields = Fields::default();
         let id = fields.take("round_id", request.round_id.parse::<RoundId>());
@@ -254,6 +262,9 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
     if given.expected_lookups > 0 {
         spec.expected_lookups = given.expected_lookups;
     }
+    // A bound on the pairs promises a table that shows nothing of them, and the parts of a list must all have one layout.
+    let length = given.value_length.is_none() && given.max_pairs.is_none() && !given.hashed;
+    spec.choices = Some(Choices { length, hint: given.expected_lookups == 0 && !given.plain && !given.hashed });
     fields.violations.extend(spec.violations(limits));
     (!bad).then_some(spec)
 }

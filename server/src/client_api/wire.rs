@@ -239,10 +239,11 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
         expected: Some(round_spec::Expected::WorkerCount(spec.expected.workers())),
         max_pairs: spec.max_pairs,
         max_key_bytes: spec.max_key_bytes.unwrap_or(0),
-        value_length: Some(match spec.values {
-            ValueLayout::Variable { max_bytes } => round_spec::ValueLength::MaxValueBytes(max_bytes),
-            ValueLayout::Fixed { bytes } => round_spec::ValueLength::FixedValueBytes(bytes),
-        }),
+        value_length: match spec.values {
+            _ if spec.chooses_length() => None,
+            ValueLayout::Variable { max_bytes } => Some(round_spec::ValueLength::MaxValueBytes(max_bytes)),
+            ValueLayout::Fixed { bytes } => Some(round_spec::ValueLength::FixedValueBytes(bytes)),
+        },
         on_conflict: match spec.on_conflict {
             OnConflict::Reject => v1::OnConflict::Reject,
             OnConflict::First => v1::OnConflict::First,
@@ -258,7 +259,7 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
         retention_ms: spec.retention_ms,
         expected_lookups: spec.expected_lookups,
         downloads: downloads(spec.downloads).into(),
-        absent_keys: absent_keys(spec.rows()).into(),
+        absent_keys: absent_keys(spec.rows(spec.values)).into(),
         value_type: value_type(spec.value_type).into(),
         small_hint: spec.small_hint,
         plain: spec.plain,

@@ -39,6 +39,8 @@ pub struct Configuration {
     /// Limits for rounds. A cluster takes them from the node on which it is bootstrapped; afterwards only `silhouettectl
     /// cluster limits` changes them.
     pub rounds: Limits,
+    /// How the cluster's version is raised.
+    pub upgrade: UpgradeSection,
     /// Memory available to rounds.
     pub memory: MemorySection,
     /// Encoding of rounds.
@@ -146,6 +148,23 @@ impl Default for TlsSection {
 pub struct StorageSection {
     /// Directory for the node's data, created if it does not exist. Required.
     pub data_dir: Option<PathBuf>,
+}
+
+/// How the cluster's version is raised.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct UpgradeSection {
+    /// How long every member must have supported a newer cluster version before the leader raises it. Until then, the
+    /// cluster can go back to the previous release. The wait starts again with each new leader. `0s` raises the version at
+    /// once, and a time such as `100years` leaves that to `silhouettectl cluster upgrade`.
+    #[serde(with = "WithUnit")]
+    pub delay: Duration,
+}
+
+impl Default for UpgradeSection {
+    fn default() -> Self {
+        Self { delay: Duration::from_hours(1) }
+    }
 }
 
 /// Memory available to rounds.

@@ -305,6 +305,11 @@ impl Consensus {
         &self.inner.upgrade_blockers
     }
 
+    /// Whether a snapshot is being written, whose rounds are not in the state yet.
+    pub(crate) fn is_installing(&self) -> bool {
+        self.inner.shared.installing.load(Ordering::SeqCst)
+    }
+
     pub fn member_id(&self) -> MemberId {
         self.inner.shared.member
     }
@@ -348,9 +353,7 @@ impl Consensus {
         // The order of these checks matters: if a snapshot was installed since the failure, the state already shows it.
         // (When a round ends, the state changes before its chunks are deleted; when a snapshot is installed, chunks
         // change before the state does.)
-        error.is_damage()
-            && !self.inner.shared.installing.load(Ordering::SeqCst)
-            && needs_pairs(&self.state(), uid, reseal)
+        error.is_damage() && !self.is_installing() && needs_pairs(&self.state(), uid, reseal)
     }
 
     /// Passes a peer's raft messages to the raft thread. Waits while too many bytes of messages are queued, or too many

@@ -53,7 +53,7 @@ impl ReadyRound {
             id: round.id().clone(),
             expected_lookups: spec.expected_lookups,
             downloads: spec.downloads,
-            values: spec.values,
+            values: round.parameters().map_or(spec.values, |parameters| parameters.values(spec)),
             value_type: spec.value_type,
             hashed: spec.hashed,
             manifest: round.record.manifest.clone().map(Manifest::new),

@@ -248,8 +248,12 @@ impl EncodingReconciler {
             destroy_ended_keys(&self.consensus, self.attention.ended.clone()).await;
             return due;
         }
-        self.keys_checked = Some(Instant::now());
         let mut unsettled = self.consensus.store().encoding_keys().held();
+        // A snapshot creates the keys of its receipts before the state has their rounds. So ask only after the keys are listed.
+        if self.consensus.is_installing() {
+            return Some(Instant::now() + KEY_CHECK_INTERVAL);
+        }
+        self.keys_checked = Some(Instant::now());
         unsettled.retain(|uid| !self.attention.settled.contains_key(uid));
         destroy_ended_keys(&self.consensus, unsettled).await;
         None

@@ -28,7 +28,8 @@ pub(super) enum Lane {
 impl Lane {
     fn of(round: &Round) -> Self {
         let Some(Sealing { parameters, .. }) = round.sealing() else { return Self::Large };
-        let table = parameters.capacity.saturating_mul(PAIR_COST_BYTES + u64::from(round.spec().values.max_bytes()));
+        let value_bytes = parameters.values(round.spec()).max_bytes();
+        let table = parameters.capacity.saturating_mul(PAIR_COST_BYTES + u64::from(value_bytes));
         let cost = parameters.plain_bytes.map_or(table, |bytes| bytes / PLAIN_SPEEDUP);
         if cost < SMALL_COST_BYTES { Self::Small } else { Self::Large }
     }

@@ -35,6 +35,7 @@ impl ApiError {
             | Self::OnlyAtNodes { id }
             | Self::EncodingMismatch { id }
             | Self::RoundPlain { id }
+            | Self::InLine { id }
             | Self::HashedNotAccepted { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
             Self::RoundNotFound { round: RoundName::Uid(uid) } => vec![("roundUid", uid.to_string())],
@@ -158,7 +159,9 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
         Rejection::RoundClosed { id, phase } | Rejection::RoundNotReady { id, phase } => {
             vec![("roundId", id.to_string()), ("phase", phase.to_string())]
         }
-        Rejection::RoundIdRetired { id } | Rejection::ListInService { id } => vec![("roundId", id.to_string())],
+        Rejection::RoundIdRetired { id } | Rejection::ListInService { id } | Rejection::TableTooLarge { id } => {
+            vec![("roundId", id.to_string())]
+        }
         Rejection::SeriesMixed { series, is_hashed } => {
             vec![("series", series.clone()), ("hashed", is_hashed.to_string())]
         }
@@ -206,7 +209,7 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
         Rejection::WorkerNotExpected { worker, id } => {
             vec![("worker", worker.to_string()), ("roundId", id.to_string())]
         }
-        Rejection::ClusterForming | Rejection::PlanOutdated { .. } => Vec::new(),
+        Rejection::ClusterForming | Rejection::PlanOutdated { .. } | Rejection::MustGrow { .. } => Vec::new(),
         Rejection::MemberNotFound { member }
         | Rejection::MemberRemoved { member }
         | Rejection::NotCaughtUp { member }

@@ -10,10 +10,7 @@ use silhouette_okvs::Shape;
 use silhouette_pir::Plan;
 use silhouette_proto::{CHUNK_OVERHEAD_BYTES, PAIR_OVERHEAD_BYTES, PLAIN_SALT_BYTES};
 
-use super::{
-    Limits, Phase, Rejection, Round, RoundSpec, State,
-    encoding_plan::{EncodingPlanError, plan_for},
-};
+use super::{Limits, Phase, Rejection, Round, RoundSpec, State, encoding_plan::EncodingPlanError};
 use crate::ids::RoundId;
 
 /// Maximum overhead per pair in an encoded chunk: tags and lengths of the pair and of its two fields.
@@ -39,13 +36,35 @@ const GATHERED_PAIR_BYTES: u64 = 64;
 /// less than this much of the matrix meanwhile.
 const FREED_PAIRS_BYTES: u64 = 512 << 20;
 
-/// Memory that a round needs at its maximum size: its pairs and their index and, while members encode them, the data
+/// The size of a round's pairs.
+#[derive(Clone, Copy)]
+pub(super) struct Content {
+    pub(super) pairs: u64,
+    /// Including bookkeeping.
+    pub(super) bytes: u64,
+    /// It matters only if the nodes choose the length of the rows.
+    pub(super) longest_value: u32,
+}
+
+impl Content {
+    /// The content for which a round reserves memory, unless it is still small.
+    pub(super) fn whole(spec: &RoundSpec, limits: &Limits) -> Self {
+        Self { pairs: spec.pair_limit(limits), bytes: byte_limit(spec, limits), longest_value: spec.values.max_bytes() }
+    }
+}
+
+/// Memory that a round needs at its maximum size.
+pub(super) fn reservation(spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
+    memory_for(Content::whole(spec, limits), spec, limits)
+}
+
+/// Memory that a round needs for this content: its pairs and their index and, while members encode them, the data
 /// that is served later plus the working memory of the encoding or of the hint, whichever is larger.
 ///
 /// Only hashed rounds count on freed pairs. Members must agree on these sums, so the others cannot without a new cluster version.
-pub(super) fn reservation(spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
-    let plan = plan_for(spec, spec.pair_limit(limits))?;
-    let (pairs, threads) = (byte_limit(spec, limits), limits.encoding_threads);
+pub(super) fn memory_for(content: Content, spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
+    let plan = spec.plan_for(content.pairs, content.longest_value)?;
+    let (pairs, threads) = (content.bytes, limits.encoding_threads);
     let peak = if spec.plain {
         plain_bytes(pairs).saturating_add(pairs)
     } else {
@@ -54,7 +73,7 @@ pub(super) fn reservation(spec: &RoundSpec, limits: &Limits) -> Result<u64, Enco
         let afterwards = hint_working_bytes(&plan, threads).saturating_add(left_of_pairs);
         served_bytes(&plan).saturating_add(while_encoding.max(afterwards))
     };
-    Ok(peak.saturating_add(spec.pair_limit(limits).saturating_mul(GATHERED_PAIR_BYTES)))
+    Ok(peak.saturating_add(content.pairs.saturating_mul(GATHERED_PAIR_BYTES)))
 }
 
 /// The greatest size of a plain encoding whose pairs count as this many bytes. What a pair counts beyond its own bytes
@@ -130,7 +149,9 @@ impl Round {
     pub(super) fn reservation(&self, limits: &Limits) -> u64 {
         match self.phase() {
             // The spec was planned when the round was started.
-            Phase::Open | Phase::Sealed(_) => reservation(self.spec(), limits).unwrap_or(u64::MAX),
+            Phase::Open | Phase::Sealed(_) => {
+                memory_for(self.reserved_content(limits), self.spec(), limits).unwrap_or(u64::MAX)
+            }
             Phase::Ready(agreed) => {
                 let table = || agreed.parameters.plan(self.spec()).map_or(u64::MAX, |plan| served_bytes(&plan));
                 let manifest = self.record.manifest.as_ref().map_or(0, |manifest| manifest.len() as u64);
@@ -147,8 +168,8 @@ impl State {
         self.lookup.reserved_bytes()
     }
 
-    /// The most memory that a new round and `further_parts` more with this spec would reserve together, if each is started once
-    /// the one before is Ready; `None` if they cannot be encoded.
+    /// The most memory that a new round and `further_parts` more with this spec may ever reserve together, if each is started
+    /// once the one before is Ready; `None` if they cannot be encoded.
     pub fn reservation_of(&self, spec: &RoundSpec, further_parts: u32) -> Option<u64> {
         let limits = self.limits_for(spec);
         let limits = limits.as_deref().unwrap_or(&self.cluster.limits);
@@ -156,7 +177,7 @@ impl State {
         if further_parts == 0 {
             return Some(last);
         }
-        let ready = served_bytes(&plan_for(spec, spec.pair_limit(limits)).ok()?);
+        let ready = served_bytes(&spec.plan_for(spec.pair_limit(limits), spec.values.max_bytes()).ok()?);
         Some(ready.saturating_mul(further_parts.into()).saturating_add(last))
     }
 

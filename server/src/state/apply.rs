@@ -10,7 +10,6 @@ use std::{borrow::Cow, collections::BTreeMap, mem, sync::Arc};
 
 use parking_lot::Mutex;
 use publish::Decision;
-use silhouette_okvs::public_capacity;
 
 use super::{
     ApplyResult, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers, FieldViolation,
@@ -84,7 +83,7 @@ impl Changes {
         let list = |pending| match pending {
             PendingEffect::Listed(effect) => Some(effect),
             PendingEffect::DropChunks(uid, publications) => {
-                let keys: Vec<_> = RoundSecret { publications, cell_seed: None }.chunk_keys(uid).collect();
+                let keys: Vec<_> = RoundSecret { publications, ..RoundSecret::default() }.chunk_keys(uid).collect();
                 (!keys.is_empty()).then_some(Effect::DropChunks { keys })
             }
         };
@@ -111,8 +110,9 @@ impl State {
                 let commit = publish::Commit { worker, upload, chunks, pairs, digest, chunks_digest };
                 (self.commit_publication(uid, commit), seeds)
             }
-            Command::Publish { uid, worker, upload, pairs, seeds } => {
-                (self.publish(uid, publish::Chunk { worker, upload, sequence: 0, encoded: pairs }, now), Some(seeds))
+            Command::Publish { uid, worker, upload, pairs, seeds, digest } => {
+                let chunk = publish::Chunk { worker, upload, sequence: 0, encoded: pairs };
+                (self.publish(uid, chunk, digest, now), Some(seeds))
             }
             Command::AbortPublication { uid, worker, upload, idle_since } => {
                 (Ok(self.abort_publication(uid, worker, upload, idle_since)), None)
@@ -147,6 +147,7 @@ impl State {
             | Command::AbortPublication { .. } => {
                 unreachable!("publications are decided when they are prepared")
             }
+            Command::Grow { uid } => self.grow(uid, changes),
             Command::Seal { uid, reseal, plan } => self.seal(uid, reseal, plan, changes),
             Command::ReportEncoding { uid, reseal, member, outcome } => {
                 Ok(self.report_encoding(uid, reseal, member, outcome, changes))
@@ -257,13 +258,25 @@ impl State {
         }
         self.check_new_round(&id, &spec, self.clock())?;
 
-        let limits = self.limits_for(&spec);
+        let (limits, is_small) = (self.limits_for(&spec), spec.starts_small());
         let order = self.cluster.rounds_started;
         self.cluster.rounds_started += 1;
-        let record = RoundRecord { limits, ..RoundRecord::open(uid, id, spec, order, changes.index, self.clock()) };
+        let record =
+            RoundRecord { limits, is_small, ..RoundRecord::open(uid, id, spec, order, changes.index, self.clock()) };
         self.rounds.insert(uid, Round::of(record, RoundSecret::default()));
         self.save_phase_change(uid, changes);
         Ok(Reply::Round { uid })
+    }
+
+    fn grow(&mut self, uid: RoundUid, changes: &mut Changes) -> Result<Reply, Rejection> {
+        let Some(round) = self.live_round(uid).filter(|round| round.may_grow()) else { return Ok(Reply::Done) };
+        self.admit(round.id(), self.growth_bytes(round))?;
+        let now = self.clock();
+        let round = self.live_round_mut(uid)?;
+        // Its worker is about to go on.
+        (round.record.is_small, round.published_at) = (false, Some(now));
+        self.save_phase_change(uid, changes);
+        Ok(Reply::Done)
     }
 
     /// Rejects a round that does not exist yet, unless it can be started at `now`. A leader asks this before it proposes the start,
@@ -329,10 +342,7 @@ impl State {
         };
         let round = self.live_round_mut(uid)?;
         let EncodingPlan { mut parameters, cell_seed } = plan;
-        let fits = Some(parameters.encoding_version) == version
-            && public_capacity(round.pairs(), round.spec().max_pairs) == Ok(parameters.capacity)
-            && parameters.plan(round.spec()).is_ok();
-        if !fits {
+        if Some(parameters.encoding_version) != version || !parameters.fit(round) {
             return Err(Rejection::PlanOutdated { id: round.id().clone() });
         }
         round.drop_staged(changes);
@@ -358,6 +368,7 @@ impl State {
         // The last worker may have published, or members agreed, since the leader proposed this.
         let still_due = match (round.phase(), expected) {
             (Phase::Open, ExpectedPhase::Open) => round.has_missed_deadline(at),
+            (Phase::Open, ExpectedPhase::Small) => round.may_grow(),
             (Phase::Sealed(sealing), ExpectedPhase::Sealed { reseal }) => {
                 sealing.reseal == reseal && self.is_without_agreement(round, sealing, at)
             }
@@ -411,7 +422,10 @@ impl State {
         if needed || round.is_shredded() {
             return Reply::Done;
         }
+        let digests = round.published().map(|(worker, published)| (worker.clone(), published.digest));
+        let receipts = if round.spec().keeps_receipts() { digests.collect() } else { BTreeMap::new() };
         round.drop_secret(changes);
+        round.secret.receipts = receipts;
         round.record.shredded = true;
         changes.push(Effect::Shred { uid });
         self.save(uid, changes);
@@ -470,6 +484,7 @@ impl State {
         round.record.parts.clear();
         round.record.signature_expires_ms = None;
         round.record.part_of = None;
+        round.record.is_small = false;
         round.record.phase = Phase::Ended { cause, at };
         self.save_phase_change(uid, changes);
     }

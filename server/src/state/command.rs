@@ -83,7 +83,12 @@ pub enum Command {
         pairs: Bytes,
         /// They seal the round if this publication completes it.
         seeds: Seeds,
+        /// `silhouette_proto::content_digest` of the pairs, if the round keeps receipts.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        digest: Option<Digest>,
     },
+    /// Gives a round that has started small its whole reservation, if that fits.
+    Grow { uid: RoundUid },
     /// Drops the staged chunks if the upload has been idle since `idle_since`.
     AbortPublication {
         uid: RoundUid,
@@ -116,7 +121,7 @@ pub enum Command {
     Shred { uid: RoundUid },
     /// A member has destroyed its key to a round's pairs.
     ReportDestroyed { uid: RoundUid, member: MemberId },
-    /// Fails a round whose deadline has passed, or that cannot be encoded.
+    /// Fails a round whose deadline has passed, or that cannot grow or be encoded.
     Fail {
         uid: RoundUid,
         /// A no-op in another phase.
@@ -170,14 +175,15 @@ pub struct Pruning {
     pub spare: Option<RoundUid>,
 }
 
-/// The phase in which a command of the leader's timers applies.
+/// The phase in which a command that fails a round applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExpectedPhase {
+    /// Open, and past its deadline.
     Open,
+    /// Open, and not grown.
+    Small,
     /// Members encode this sealing.
-    Sealed {
-        reseal: u32,
-    },
+    Sealed { reseal: u32 },
 }
 
 /// The result of an encoding on one member.
@@ -235,7 +241,7 @@ impl Command {
     }
 
     /// All kinds of commands.
-    pub const KINDS: [&'static str; 23] = [
+    pub const KINDS: [&'static str; 24] = [
         "tick",
         "allocate_member",
         "register_member",
@@ -243,6 +249,7 @@ impl Command {
         "append_chunk",
         "commit_publication",
         "publish",
+        "grow",
         "abort_publication",
         "seal",
         "report_encoding",
@@ -271,6 +278,7 @@ impl Command {
             Self::AppendChunk { .. } => "append_chunk",
             Self::CommitPublication { .. } => "commit_publication",
             Self::Publish { .. } => "publish",
+            Self::Grow { .. } => "grow",
             Self::AbortPublication { .. } => "abort_publication",
             Self::Seal { .. } => "seal",
             Self::ReportEncoding { .. } => "report_encoding",

@@ -4,12 +4,12 @@
 use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use silhouette_okvs::{CellSeed, HashSeed, SEED_BYTES, Shape, ShapeError, public_capacity};
+use silhouette_okvs::{CellSeed, HashSeed, SEED_BYTES, Shape, ShapeError, ValueLayout, public_capacity};
 use silhouette_pir::{LweParameters, Plan, Sigma};
 use thiserror::Error;
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-use super::{Phase, RoundSpec, State};
+use super::{Phase, Round, RoundSpec, State};
 use crate::ids::RoundUid;
 
 /// The public parameters of an encoding.
@@ -37,6 +37,12 @@ pub struct EncodingParameters {
     /// If the round is plain: an upper bound for the size of its encoding, which is set when the sealing is applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plain_bytes: Option<u64>,
+    /// The greatest length of a value, if the nodes have chosen it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chosen_value_bytes: Option<u32>,
+    /// Whether the nodes have chosen a small hint.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub chose_small_hint: bool,
 }
 
 /// Everything that a sealing fixes, including the secret seed.
@@ -69,7 +75,7 @@ pub enum EncodingPlanError {
 }
 
 impl EncodingParameters {
-    fn new(plan: &Plan, encoding_version: u32, hash_seed: [u8; SEED_BYTES]) -> Self {
+    fn new(round: &Round, plan: &Plan, encoding_version: u32, hash_seed: [u8; SEED_BYTES]) -> Self {
         let (shape, lwe) = (plan.shape(), plan.lwe());
         Self {
             encoding_version,
@@ -82,12 +88,27 @@ impl EncodingParameters {
             answer_bits: lwe.answer_bits(),
             digests_chunks: true,
             plain_bytes: None,
+            chosen_value_bytes: round.spec().chosen_value_bytes(shape.capacity(), round.longest_value()),
+            chose_small_hint: round.spec().chooses_small_hint(shape.capacity()),
         }
     }
 
     /// The public seed in the form that the encoder takes.
     pub fn hash_seed(&self) -> HashSeed {
         HashSeed::from_bytes(self.hash_seed)
+    }
+
+    /// The lengths of the values in the encoding of a round with this spec.
+    pub fn values(&self, spec: &RoundSpec) -> ValueLayout {
+        spec.values_with(self.chosen_value_bytes)
+    }
+
+    /// Whether they are for the pairs that the round has now. A publication may be committed after the leader has planned them.
+    pub(super) fn fit(&self, round: &Round) -> bool {
+        let spec = round.spec();
+        public_capacity(round.pairs(), spec.max_pairs) == Ok(self.capacity)
+            && spec.chosen_value_bytes(self.capacity, round.longest_value()) == self.chosen_value_bytes
+            && self.plan(spec).is_ok()
     }
 
     /// The plan for a round with this spec, validated.
@@ -97,19 +118,12 @@ impl EncodingParameters {
             32 => Sigma::ThirtyTwo,
             other => return Err(EncodingPlanError::Sigma(other)),
         };
-        let shape = Shape::plan(self.capacity, self.shards, spec.rows())?;
+        let shape = Shape::plan(self.capacity, self.shards, spec.rows(self.values(spec)))?;
         let lwe = LweParameters::new(sigma, self.query_bits, self.hint_bits, self.answer_bits)
             .map_err(|error| EncodingPlanError::Plan(error.to_string()))?;
-        Plan::from_parts_with_hint_size(shape, lwe, spec.hint_size())
+        Plan::from_parts_with_hint_size(shape, lwe, spec.hint_with(self.chose_small_hint))
             .map_err(|error| EncodingPlanError::Plan(error.to_string()))
     }
-}
-
-/// The plan for `pairs` pairs of a round. It depends only on their public capacity.
-pub(super) fn plan_for(spec: &RoundSpec, pairs: u64) -> Result<Plan, EncodingPlanError> {
-    let capacity = public_capacity(pairs, spec.max_pairs)?;
-    Plan::with_hint_size(capacity, spec.rows(), spec.expected_lookups, spec.hint_size())
-        .map_err(|error| EncodingPlanError::Plan(error.to_string()))
 }
 
 impl State {
@@ -138,12 +152,12 @@ impl State {
             return Err(EncodingPlanError::NotSealable);
         }
         let version = self.encoding_version().ok_or(EncodingPlanError::NoVersion)?;
-        let plan = plan_for(round.spec(), round.pairs())?;
+        let plan = round.spec().plan_for(round.pairs(), round.longest_value())?;
         let named = round.spec().seed_of.filter(|_| matches!(round.phase(), Phase::Open));
         let named = named.and_then(|uid| self.live_round(uid)?.parameters());
         let hash_seed = named.map_or(hash_seed, |parameters| parameters.hash_seed);
         Ok(EncodingPlan {
-            parameters: EncodingParameters::new(&plan, version, hash_seed),
+            parameters: EncodingParameters::new(round, &plan, version, hash_seed),
             cell_seed: SecretSeed::from_bytes(cell_seed),
         })
     }

@@ -14,6 +14,9 @@ pub(super) const FIRST_VERSION: u32 = 1;
 /// From this version on, members report an encoding before they have stored it.
 const EARLY_REPORTS_VERSION: u32 = 5;
 
+/// From this version on, a leader [marks](super::RoundSpec::choices) new rounds.
+const MARKS_VERSION: u32 = 8;
+
 pub(super) const fn first_version() -> u32 {
     FIRST_VERSION
 }
@@ -28,6 +31,11 @@ impl State {
     /// Whether the cluster's version has to be raised before it accepts writes.
     pub(crate) fn awaits_upgrade(&self) -> bool {
         self.version() < MINIMUM_VERSION
+    }
+
+    /// Whether all members can apply the entries of a marked round. Everything else follows a round's mark, never the version.
+    pub(crate) fn marks_rounds(&self) -> bool {
+        self.version() >= MARKS_VERSION
     }
 
     /// Whether a member's report of an encoding also says that it has stored it. A log may still have such reports, and all

@@ -177,6 +177,15 @@ pub enum Rejection {
         MemorySize::Available(*limit)
     )]
     MemoryBudgetExceeded { id: RoundId, bytes: u64, limit: u64 },
+    /// The values are too long for so many pairs, in a round that has left their length to the nodes.
+    #[error(
+        "round {id} has too many pairs for values of this length; state both with --max-pairs and --max-value-bytes (max_pairs= \
+         and max_value_bytes= in Python, RoundSpec::max_pairs and values_up_to in Rust)"
+    )]
+    TableTooLarge { id: RoundId },
+    /// The chunk exceeds the reservation of a small round. The leader lets the round grow, and proposes the chunk again.
+    #[error("round {id} has to grow first")]
+    MustGrow { id: RoundId },
     /// The round would exceed its maximum size in bytes.
     #[error(
         "the pairs of round {id} would take {bytes} bytes, including bookkeeping; the limit is {limit}; {}, which \
@@ -229,7 +238,7 @@ pub enum Rejection {
     },
     #[error(
         "the value of pair {pair} of chunk {sequence} has {bytes} bytes; the maximum is {limit}; for longer \
-         values, start a round with a greater max_value_bytes"
+         values, start a round with --max-value-bytes (max_value_bytes= in Python, RoundSpec::values_up_to in Rust)"
     )]
     ValueTooLong {
         sequence: u64,
@@ -287,7 +296,7 @@ pub enum Rejection {
         worker: WorkerName,
     },
     /// The worker has already published different content.
-    #[error("worker {worker} has already published different content")]
+    #[error("worker {worker} has already published different content; if this is a new run, give its rounds new names")]
     PublicationDiffers { worker: WorkerName },
     /// The commit does not describe the staged chunks.
     #[error("the commit of worker {worker} does not match the chunks that it sent")]

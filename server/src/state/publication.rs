@@ -30,6 +30,9 @@ pub struct StagedUpload {
     pub active_at: ClusterTime,
     /// Uploads that this one has replaced, the last `MAX_SUPERSEDED` of them: their late chunks are rejected.
     pub superseded: Vec<UploadId>,
+    /// The length of its longest value, if the nodes choose the length of the rows.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub longest_value: u32,
 }
 
 /// How many replaced uploads of a worker are remembered. More restarts than that within one staging are a mistake.
@@ -54,6 +57,14 @@ pub struct CommittedUpload {
     pub digests_chunks: bool,
     /// Position among the round's publications, from 0.
     pub order: u64,
+    /// The length of its longest value, if the nodes choose the length of the rows.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub longest_value: u32,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
+const fn is_zero(bytes: &u32) -> bool {
+    *bytes == 0
 }
 
 impl CommittedUpload {
@@ -82,6 +93,20 @@ impl Publication {
         match self {
             Self::Staged(staged) => Some(staged.active_at),
             Self::Published(_) => None,
+        }
+    }
+
+    pub(super) const fn pairs(&self) -> u64 {
+        match self {
+            Self::Staged(staged) => staged.pairs,
+            Self::Published(published) => published.pairs,
+        }
+    }
+
+    pub(super) const fn longest_value(&self) -> u32 {
+        match self {
+            Self::Staged(staged) => staged.longest_value,
+            Self::Published(published) => published.longest_value,
         }
     }
 

@@ -49,7 +49,7 @@ pub struct StoredRounds {
 }
 
 impl StoredRounds {
-    /// Adds a round, which has a secret unless it is shredded.
+    /// Adds a round, which must have a secret unless it is shredded.
     pub fn add(&mut self, record: RoundRecord, secret: Option<RoundSecret>) {
         if !self.tombstones.put(&record) {
             self.whole.push((record, secret));

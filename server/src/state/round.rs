@@ -21,7 +21,7 @@ use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, Upl
 pub struct Round {
     /// What may be shown and stored in the clear.
     pub record: RoundRecord,
-    /// What is encrypted at rest and destroyed with the pairs; empty once shredded.
+    /// What is encrypted at rest and destroyed with the pairs; once shredded, it has only receipts.
     pub secret: RoundSecret,
     /// Memory that the round reserves on each member in its phase; derived from its record.
     pub(super) reserved: u64,
@@ -45,6 +45,10 @@ pub(super) struct Totals {
     pairs: u64,
     /// Of published and staged chunks.
     pub(super) charged_bytes: u64,
+    /// Published and staged pairs, including those that repeat a key.
+    pub(super) held_pairs: u64,
+    /// Published and staged publications with a value of more than the default length, if the nodes choose the length.
+    pub(super) long_publications: u64,
 }
 
 impl Totals {
@@ -52,6 +56,8 @@ impl Totals {
         let mut totals = Self::default();
         for publication in publications {
             totals.charged_bytes += publication.charged_bytes();
+            totals.held_pairs += publication.pairs();
+            totals.long_publications += u64::from(publication.longest_value() > RoundSpec::DEFAULT_VALUE_BYTES);
             if let Publication::Published(published) = publication {
                 totals.pairs += published.pairs - published.repeated;
             }
@@ -106,15 +112,21 @@ pub struct RoundRecord {
     /// The round that has this one among its `parts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part_of: Option<RoundUid>,
+    /// Whether it has [started small](super::growth), and has not grown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_small: bool,
 }
 
-/// The part of a round that is encrypted at rest. Wiped with the pairs.
+/// The part of a round that is encrypted at rest. Wiped with the pairs, except for the receipts.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RoundSecret {
     /// Each worker's publication.
     pub publications: BTreeMap<WorkerName, Publication>,
     /// The cell seed of the current sealing.
     pub cell_seed: Option<SecretSeed>,
+    /// Once the pairs of a Ready round are destroyed: the content digest of each publication, with which a repeated one is compared.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub receipts: BTreeMap<WorkerName, Digest>,
 }
 
 impl RoundSecret {
@@ -313,6 +325,7 @@ impl RoundRecord {
             parts: Vec::new(),
             signature_expires_ms: None,
             part_of: None,
+            is_small: false,
         }
     }
 }
@@ -415,6 +428,11 @@ impl Round {
         self.totals.pairs
     }
 
+    /// The length of the longest published value, if the nodes choose the length of the rows. **Secret**, like the number of pairs.
+    pub(super) fn longest_value(&self) -> u32 {
+        self.published().map(|(_, published)| published.longest_value).max().unwrap_or(0)
+    }
+
     /// Sets or removes the publication of a worker, and returns the previous one.
     pub(super) fn replace_publication(
         &mut self,
@@ -432,8 +450,13 @@ impl Round {
         }
         self.staging.extend(active_at.map(|at| (at, worker.clone())));
         let removed = Totals::of(&previous);
-        self.totals.pairs = self.totals.pairs + added.pairs - removed.pairs;
-        self.totals.charged_bytes = self.totals.charged_bytes + added.charged_bytes - removed.charged_bytes;
+        let updated = |sum: fn(&Totals) -> u64| sum(&self.totals) + sum(&added) - sum(&removed);
+        self.totals = Totals {
+            pairs: updated(|totals| totals.pairs),
+            charged_bytes: updated(|totals| totals.charged_bytes),
+            held_pairs: updated(|totals| totals.held_pairs),
+            long_publications: updated(|totals| totals.long_publications),
+        };
         previous
     }
 

@@ -43,7 +43,8 @@ struct CopiedRounds {
 impl State {
     /// Copies all records, but not the chunks.
     pub fn snapshot(&self) -> Snapshot {
-        let copy = |round: &Round| (round.record.clone(), (!round.is_shredded()).then(|| round.secret.clone()));
+        let has_secret = |round: &Round| !round.is_shredded() || !round.secret.receipts.is_empty();
+        let copy = |round: &Round| (round.record.clone(), has_secret(round).then(|| round.secret.clone()));
         let whole = self.whole_rounds().map(copy).collect();
         Snapshot(Contents {
             format: self.version(),

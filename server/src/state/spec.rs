@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use silhouette_okvs::{RowLayout, ValueLayout};
-use silhouette_pir::HintSize;
 use silhouette_proto::v1;
 
 use super::{Limits, limits::how_to_raise, outcome::FieldViolation};
@@ -157,6 +156,19 @@ pub struct RoundSpec {
     /// The part of the same list whose public seed the round takes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed_of: Option<RoundUid>,
+    /// The leader's mark on a round that keeps receipts, may start small, and leaves these choices to the nodes. Rounds that were
+    /// started before the cluster's version allowed that have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub choices: Option<Choices>,
+}
+
+/// What the nodes [choose](super::layout) for a round, because its request has left it out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Choices {
+    /// The length of the rows.
+    pub length: bool,
+    /// The kind of hint, and the number of lookups for which it is planned.
+    pub hint: bool,
 }
 
 /// How [`ValueLayout`] is stored.
@@ -195,19 +207,21 @@ impl RoundSpec {
             plain: false,
             hashed: false,
             seed_of: None,
+            choices: None,
         }
     }
 
-    /// The layout of the encoding's rows.
-    pub fn rows(&self) -> RowLayout {
-        match (self.values, self.absent_keys) {
+    /// The layout of the encoding's rows, for these values.
+    pub fn rows(&self, values: ValueLayout) -> RowLayout {
+        match (values, self.absent_keys) {
             (ValueLayout::Fixed { bytes }, AbsentKeys::Undefined) => RowLayout::Untagged { bytes },
             (values, _) => values.into(),
         }
     }
 
-    pub const fn hint_size(&self) -> HintSize {
-        if self.small_hint { HintSize::Small } else { HintSize::Full }
+    /// Whether the round keeps the content digests of its publications once their pairs are destroyed.
+    pub const fn keeps_receipts(&self) -> bool {
+        self.choices.is_some()
     }
 
     /// The fields in which two specs differ, by their names in the protocol.
@@ -230,6 +244,8 @@ impl RoundSpec {
             plain,
             hashed,
             seed_of,
+            // An option that is left out equals its default, and the first start decides whether the nodes choose it.
+            choices: _,
         } = self;
         let workers_field = match (expected, &other.expected) {
             (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",

@@ -36,10 +36,14 @@ impl State {
     /// The abandoned rounds that block new ones, if there are any. Only a leader knows the time.
     pub(crate) fn blockage(&self, now: ClusterTime) -> Option<Blockage> {
         let rounds: Vec<_> = self.unfinished_rounds().collect();
-        let smallest = rounds.iter().map(|round| round.reserved_bytes()).min()?;
+        if rounds.iter().any(|round| round.is_moving(now)) {
+            return None;
+        }
+        // A round that starts small is admitted only if it could grow.
+        let smallest =
+            rounds.iter().map(|round| round.reserved_bytes().saturating_add(self.growth_bytes(round))).min()?;
         let holds_all_places = rounds.len() >= self.limits().max_open_rounds as usize;
         let is_full = holds_all_places || self.memory_budget_bytes()?.saturating_sub(self.reserved_bytes()) < smallest;
-        (is_full && !rounds.iter().any(|round| round.is_moving(now)))
-            .then_some(Blockage { rounds: rounds.len() as u32, holds_all_places })
+        is_full.then_some(Blockage { rounds: rounds.len() as u32, holds_all_places })
     }
 }

@@ -10,7 +10,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use zeroize::Zeroizing;
 
 use super::{
-    StorageError, Store,
+    Keyring, StorageError, Store,
     chunks::{TolerantReader, chunk_location},
     database::{Batch, Database, Family},
     fence::Fence,
@@ -79,16 +79,18 @@ impl StateBatch<'_> {
         self.released.extend(self.store.log().payloads().release(key));
     }
 
-    /// Stores a round's record and, unless it was shredded, its encrypted secret.
+    /// Stores a round's record and its encrypted secret. Once the round is shredded, that has only its receipts, which are encrypted
+    /// with the key of its encoding, and so are destroyed when it ends.
     pub(crate) fn save_round(&mut self, uid: RoundUid, round: &Round) -> Result<(), StorageError> {
         self.put_record(&round.record)?;
         self.delete_journal(uid);
         let location = [SECRET, &uid.0].concat();
-        if round.is_shredded() {
+        if round.is_shredded() && round.secret.receipts.is_empty() {
             self.batch.delete(Family::Rounds, &location);
             return Ok(());
         }
-        self.put_secret(uid, &location, &round.secret)
+        let keys = if round.is_shredded() { self.store.encoding_keys() } else { self.store.keyring() };
+        self.put_secret(keys, uid, &location, &round.secret)
     }
 
     /// Like [`StateBatch::save_round`], for a round in which only the publications of these workers have changed.
@@ -101,7 +103,7 @@ impl StateBatch<'_> {
         if !self.store.journals.has_room(round) {
             return self.save_round(uid, round);
         }
-        self.put_secret(uid, &self.store.journals.add(uid), &Page::of(round, workers))
+        self.put_secret(self.store.keyring(), uid, &self.store.journals.add(uid), &Page::of(round, workers))
     }
 
     fn put_record(&mut self, record: &RoundRecord) -> Result<(), StorageError> {
@@ -111,9 +113,15 @@ impl StateBatch<'_> {
         Ok(())
     }
 
-    fn put_secret(&mut self, uid: RoundUid, location: &[u8], secret: &impl Serialize) -> Result<(), StorageError> {
+    fn put_secret(
+        &mut self,
+        keys: &Keyring,
+        uid: RoundUid,
+        location: &[u8],
+        secret: &impl Serialize,
+    ) -> Result<(), StorageError> {
         let secret = Zeroizing::new(encode("round secret", secret)?);
-        let encrypted = self.store.keyring().ensure(uid)?.encrypt(location, &secret)?;
+        let encrypted = keys.ensure(uid)?.encrypt(location, &secret)?;
         self.batch.put(Family::Rounds, location, &encrypted);
         Ok(())
     }
@@ -187,7 +195,13 @@ impl Store {
         for stored in round_records(database) {
             let (uid, shredded, record) = stored?;
             let mut record: RoundRecord = decode("round", &record)?;
-            let mut secret = if shredded { None } else { self.read_secret(uid, &[SECRET, &uid.0].concat())? };
+            let location = [SECRET, &uid.0].concat();
+            if shredded {
+                let receipts = self.read_receipts(&record, &location)?;
+                rounds.add(record, receipts);
+                continue;
+            }
+            let mut secret = self.read_secret(self.keyring(), uid, &location)?;
             if let Some(secret) = &mut secret {
                 self.replay_journal(&mut record, secret)?;
             }
@@ -281,16 +295,38 @@ impl Store {
 
     fn replay_journal(&self, record: &mut RoundRecord, secret: &mut RoundSecret) -> Result<(), StorageError> {
         for number in 0.. {
-            let Some(page) = self.read_secret::<Page>(record.uid, &page_key(record.uid, number))? else { break };
+            let Some(page) = self.read_secret::<Page>(self.keyring(), record.uid, &page_key(record.uid, number))?
+            else {
+                break;
+            };
             page.replay(record, secret);
             self.journals.add(record.uid);
         }
         Ok(())
     }
 
-    fn read_secret<T: DeserializeOwned>(&self, uid: RoundUid, location: &[u8]) -> Result<Option<T>, StorageError> {
+    /// The secret of a shredded round. A member that has lost the key still serves the round, but cannot compare publications.
+    fn read_receipts(&self, record: &RoundRecord, location: &[u8]) -> Result<Option<RoundSecret>, StorageError> {
+        if !record.spec.keeps_receipts() {
+            return Ok(None);
+        }
+        match self.read_secret(self.encoding_keys(), record.uid, location) {
+            Err(error) if error.is_damage() => {
+                tracing::warn!(%error, "this member has lost the receipts of a round");
+                Ok(None)
+            }
+            read => read,
+        }
+    }
+
+    fn read_secret<T: DeserializeOwned>(
+        &self,
+        keys: &Keyring,
+        uid: RoundUid,
+        location: &[u8],
+    ) -> Result<Option<T>, StorageError> {
         let Some(encrypted) = self.database().get(Family::Rounds, location)? else { return Ok(None) };
-        let decrypted = self.keyring().get(uid).and_then(|key| key.decrypt(location, &encrypted));
+        let decrypted = keys.get(uid).and_then(|key| key.decrypt(location, &encrypted));
         let secret = Zeroizing::new(decrypted.ok_or(StorageError::Undecryptable { record: "secret", uid })?);
         decode("round secret", &secret).map(Some)
     }

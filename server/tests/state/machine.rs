@@ -424,5 +424,5 @@ pub(crate) fn seeds(attempt: u8) -> Seeds {
 /// A whole publication in one entry.
 pub(crate) fn publish(n: u8, name: &str, attempt: u8, pairs: &[(&str, &str)]) -> Command {
     let Command::AppendChunk { uid, worker, upload, pairs, .. } = append(n, name, attempt, 0, pairs) else { panic!() };
-    Command::Publish { uid, worker, upload, pairs, seeds: seeds(attempt) }
+    Command::Publish { uid, worker, upload, pairs, seeds: seeds(attempt), digest: None }
 }

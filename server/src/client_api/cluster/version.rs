@@ -26,15 +26,23 @@ const UPGRADE_PAUSE: Duration = Duration::from_millis(200);
 /// How long a new leader waits before it logs which members hold up the raise. Updated ones register their release meanwhile.
 const REGISTRATION_TIME: Duration = Duration::from_secs(3);
 
-/// Raises the version of a cluster that an earlier release created, if this member leads it. Returns once any leader has.
+/// Pause between a leader's checks whether the latest version is due. Nothing waits for that.
+const DELAY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Raises the version of a cluster that an earlier release created, whenever this member leads it. Returns once any leader has.
 pub(crate) async fn upgrade(node: NodeHandle, member: Member) {
+    raise_to_minimum(&node, &member).await;
+    raise_after_delay(&node, &member).await;
+}
+
+async fn raise_to_minimum(node: &NodeHandle, member: &Member) {
     let consensus = &member.consensus;
     let (mut logged, mut quiet_until) = (Vec::new(), Instant::now() + REGISTRATION_TIME);
     while consensus.state().awaits_upgrade() {
         let leads = consensus.leader_time().is_some();
         let asked = if leads { participants(&consensus.state()) } else { Vec::new() };
         // Without the lock, since a member that does not answer must remain removable.
-        let refusals = refusals(&member, &asked, MINIMUM_VERSION, false).await;
+        let refusals = refusals(member, &asked, MINIMUM_VERSION, false).await;
         let blockers: Vec<_> = refusals.iter().map(|(blocker, _)| *blocker).collect();
         consensus.upgrade_blockers().lock().clone_from(&blockers);
         if !leads {
@@ -47,13 +55,43 @@ pub(crate) async fn upgrade(node: NodeHandle, member: Member) {
         }
         if leads
             && blockers.is_empty()
-            && let Err(error) = raise_to(&node, &member, MINIMUM_VERSION, false).await
+            && let Err(error) = raise_to(node, member, MINIMUM_VERSION, false).await
         {
             tracing::warn!(%error, "could not raise the cluster's version; trying again");
         }
         sleep(UPGRADE_PAUSE).await;
     }
     consensus.upgrade_blockers().lock().clear();
+}
+
+/// Raises the version to the latest, once all members have supported that for `upgrade.delay` within one term of this leader. So the
+/// way back stays open until the new release has shown that it can lead.
+async fn raise_after_delay(node: &NodeHandle, member: &Member) {
+    let (consensus, delay) = (&member.consensus, node.settings().configuration.upgrade.delay);
+    let (mut supported_since, mut has_warned) = (None, false);
+    while consensus.state().version() < LATEST_VERSION {
+        let term = consensus.status().borrow().term;
+        let is_supported =
+            consensus.leader_time().is_some() && consensus.state().encoding_version() >= Some(LATEST_VERSION);
+        supported_since = supported_since
+            .filter(|(begun, _)| *begun == term)
+            .or(Some((term, Instant::now())))
+            .filter(|_| is_supported);
+        if supported_since.is_some_and(|(_, since)| since.elapsed() >= delay) {
+            let raised = async {
+                // First without the lock, since a member that does not answer must remain removable.
+                let members = participants(&consensus.state());
+                prepare(member, &members, LATEST_VERSION, false).await?;
+                raise_to(node, member, LATEST_VERSION, false).await
+            };
+            if let Err(error) = raised.await
+                && !std::mem::replace(&mut has_warned, true)
+            {
+                tracing::warn!(%error, "cannot raise the cluster's version yet");
+            }
+        }
+        sleep(DELAY_PAUSE).await;
+    }
 }
 
 /// Raises the cluster's version for an administrator.

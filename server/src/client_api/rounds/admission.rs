@@ -32,6 +32,8 @@ pub(super) struct UploadTarget {
     pub(super) values: ValueLayout,
     /// The round's limits, for all other lengths.
     pub(super) limits: Limits,
+    /// Whether a commit needs its content digest.
+    pub(super) keeps_receipts: bool,
 }
 
 /// Checks whether the caller may publish this, and how far it has come.
@@ -57,7 +59,8 @@ pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiE
     Ok(UploadTarget {
         mode,
         next_sequence: round.next_sequence(&header.worker, header.upload).unwrap_or(0),
-        values: round.spec().values,
+        values: round.spec().accepted_values(state.limits_of(round)),
+        keeps_receipts: round.spec().keeps_receipts(),
         limits: state.limits_of(round).clone(),
     })
 }

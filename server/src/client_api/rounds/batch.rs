@@ -51,7 +51,8 @@ pub(super) async fn publish(
         let max_bytes = CHUNK_BYTES.min(target.limits.max_chunk_bytes as usize).saturating_sub(SEQUENCE_BYTES);
         (header, target, split(request.pairs, max_bytes).iter().map(|chunk| encoded(chunk).chunk).collect())
     };
-    let v1::Published { already, unchecked } = publish_chunks(&member, &header, &target, &chunks).await?.into();
+    let v1::Published { already, unchecked } =
+        publish_chunks(&member, &caller, starts, &header, &target, &chunks).await?.into();
     let round_uid = if request.round_uid.is_empty() { header.uid.to_string() } else { String::new() };
     Ok(v1::PublishBatchResponse { already, unchecked, round_uid })
 }
@@ -87,6 +88,8 @@ async fn begin_encoded(
 /// Stages and commits all chunks of an upload; in one entry, if there is one chunk.
 async fn publish_chunks(
     member: &Member,
+    caller: &Caller,
+    starts: &Starts,
     header: &Header,
     target: &UploadTarget,
     chunks: &[Bytes],
@@ -97,23 +100,25 @@ async fn publish_chunks(
     let pairs = numbered.iter().map(|chunk| check_chunk(target, chunk)).sum::<Result<_, _>>()?;
     let chunks_digest = Some(Digest(chunks_digest(chunks)));
     let content = || Some(Digest(content_digest_of_chunks(chunks)));
+    let digest = target.keeps_receipts.then(content).flatten();
+    let propose = |command| starts.propose_pairs(member, caller, header.uid, command);
     let mut mode = target.mode;
     let commit = if let [chunk] = chunks {
         let Header { uid, worker, upload } = header.clone();
-        Command::Publish { uid, worker, upload, pairs: chunk.clone(), seeds: seeds(member)? }
+        Command::Publish { uid, worker, upload, pairs: chunk.clone(), seeds: seeds(member)?, digest }
     } else {
         for chunk in numbered {
             if mode == UploadMode::Publishing
-                && let Err(error) = member.propose(append_command(header, chunk)).await
+                && let Err(error) = propose(append_command(header, chunk)).await
             {
                 check_published_meanwhile(member, header, error).await?;
                 mode = UploadMode::Published;
             }
         }
-        commit_command(member, header, &Commit { chunks: chunks.len() as u64, pairs, digest: None, chunks_digest })?
+        commit_command(member, header, &Commit { chunks: chunks.len() as u64, pairs, digest, chunks_digest })?
     };
-    let submitted = OptionFuture::from((mode == UploadMode::Publishing).then(|| member.consensus.submit(commit))).await;
-    finish_commit(member, header, submitted, chunks_digest, content).await
+    let applied = OptionFuture::from((mode == UploadMode::Publishing).then(|| propose(commit))).await;
+    finish_commit(member, header, applied, chunks_digest, || digest.or_else(content)).await
 }
 
 fn check_size(pairs: &[Pair]) -> Result<(), ApiError> {

@@ -39,30 +39,50 @@ pub(super) async fn compare(
     chunks: Option<Digest>,
     content: impl FnOnce() -> Option<Digest>,
 ) -> Result<CommitOutcome, ApiError> {
-    let published = match earlier(&member.consensus.state(), header)? {
-        Ok(published) if published.has_content(None, chunks) == Some(true) => return Ok(CommitOutcome::Already),
-        Ok(published) => published,
-        Err(outcome) => return Ok(outcome),
-    };
+    let before = earlier(&member.consensus.state(), header)?;
+    if let Earlier::Committed(published) = &before
+        && published.has_content(None, chunks) == Some(true)
+    {
+        return Ok(CommitOutcome::Already);
+    }
     // The worker's next stream is told to send the digest.
-    let content = content().ok_or(Rejection::ChunkGap { next_sequence: 0 })?;
-    let stored =
-        if published.digests_chunks { stored_digest(member, header, &published).await } else { Some(published.digest) };
+    let content = || content().ok_or(Rejection::ChunkGap { next_sequence: 0 });
+    let (content, stored) = match before {
+        Earlier::Unknown(outcome) => return Ok(outcome),
+        Earlier::Receipt(digest) => (content()?, Some(digest)),
+        Earlier::Committed(published) if !published.digests_chunks => (content()?, Some(published.digest)),
+        Earlier::Committed(published) => (content()?, stored_digest(member, header, &published).await),
+    };
     match stored {
         Some(stored) if stored == content => Ok(CommitOutcome::Already),
         Some(_) => Err(ApiError::differs(&header.worker)),
         // The pairs have been destroyed just now, or are not written yet.
-        None => earlier(&member.consensus.state(), header)?.err().ok_or(ApiError::Busy),
+        None => match earlier(&member.consensus.state(), header)? {
+            Earlier::Unknown(outcome) => Ok(outcome),
+            Earlier::Committed(_) | Earlier::Receipt(_) => Err(ApiError::Busy),
+        },
     }
 }
 
-/// The publication that the worker has made; or, if its pairs are destroyed, the outcome of the commit.
-fn earlier(state: &State, header: &Header) -> Result<Result<CommittedUpload, CommitOutcome>, ApiError> {
+/// What is left of a worker's publication.
+enum Earlier {
+    Committed(CommittedUpload),
+    /// The pairs are destroyed, and this was their content digest.
+    Receipt(Digest),
+    /// The pairs are destroyed without a receipt, so a commit has this outcome whatever its content.
+    Unknown(CommitOutcome),
+}
+
+fn earlier(state: &State, header: &Header) -> Result<Earlier, ApiError> {
     let round = super::find(state, &RoundName::Uid(header.uid))?;
     let upload = upload_of(round, &header.worker).ok_or_else(|| ApiError::closed(round.id(), round.phase().name()))?;
-    // An upload always has the same content.
-    let outcome = if upload == header.upload { CommitOutcome::Already } else { CommitOutcome::Unchecked };
-    Ok(round.committed(&header.worker).cloned().ok_or(outcome))
+    Ok(match (round.committed(&header.worker), round.secret.receipts.get(&header.worker)) {
+        (Some(published), _) => Earlier::Committed(published.clone()),
+        (None, Some(digest)) => Earlier::Receipt(*digest),
+        // An upload always has the same content.
+        (None, None) if upload == header.upload => Earlier::Unknown(CommitOutcome::Already),
+        (None, None) => Earlier::Unknown(CommitOutcome::Unchecked),
+    })
 }
 
 /// Computes the content digest of a publication from its stored chunks; `None` if they cannot be read.

@@ -15,8 +15,8 @@ use crate::{
 /// The size of a small round, whose reservation shows how much a bound saves.
 const EXAMPLE_PAIRS: u64 = 1_000;
 
-/// A node cannot tell which interface its caller uses, and released clients show its message as it is.
-const HOW_TO_BOUND: &str = "Set the most pairs that all workers may publish together with --max-pairs (max_pairs= in \
+/// A node cannot tell which interface its caller uses.
+pub(super) const HOW_TO_BOUND: &str = "Set the most pairs that all workers may publish together with --max-pairs (max_pairs= in \
                             Python, RoundSpec::max_pairs in Rust)";
 
 /// Adds advice to a refusal for lack of memory, and leaves any other error of a start as it is.
@@ -26,7 +26,7 @@ pub(super) fn advise(state: &State, caller: &Caller, request: &v1::StartRoundReq
         ApiError::GrantBudgetExceeded { bytes, share, .. } => (bytes, Some(share)),
         _ => return refusal,
     };
-    let (Ok(start), Some(budget)) = (StartRequest::read(request, state.limits()), state.memory_budget_bytes()) else {
+    let (Ok(start), Some(budget)) = (StartRequest::for_new_round(request, state), state.memory_budget_bytes()) else {
         return refusal;
     };
     let cause = if request.further_parts > 0 {
@@ -61,7 +61,7 @@ fn advise_on_bound(state: &State, caller: &Caller, StartRequest { id, spec }: &S
     }
     let example = state.reservation_of(&bounded(EXAMPLE_PAIRS), 0).filter(|_| EXAMPLE_PAIRS < pairs);
     let example = example.map(|bytes| format!("{EXAMPLE_PAIRS} pairs need {}, and ", MemorySize::Needed(bytes)));
-    format!("Without a bound, it reserves memory for {size}. {HOW_TO_BOUND}: {}{fits}", example.unwrap_or_default())
+    format!("Without a bound, it needs room to grow to {size}. {HOW_TO_BOUND}: {}{fits}", example.unwrap_or_default())
 }
 
 /// Says how to make room for `bytes`. `share` is the memory of the caller's grant, if that has refused the round.

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use futures::{
     FutureExt, StreamExt,
-    future::{BoxFuture, OptionFuture},
+    future::{BoxFuture, OptionFuture, ready},
     stream,
     stream::FuturesOrdered,
 };
@@ -33,6 +33,7 @@ use super::{
     ResponseStream,
     admission::{UploadMode, UploadTarget, admit, begin},
     comparison::{CommitOutcome, compare},
+    start::Starts,
     upload::{Arrival, StreamEnd, UploadState},
 };
 use crate::{
@@ -46,7 +47,7 @@ use crate::{
     ids::{Digest, LogIndex},
     node::Member,
     sealing::draw_seeds,
-    state::{Command, Rejection, Reply, Seeds, check_pairs},
+    state::{Command, Rejection, Reply, Round, Seeds, check_pairs},
 };
 
 /// Maximum time without a message to a worker that waits for its turn. The client library treats 5 s of silence as a
@@ -83,6 +84,7 @@ fn sender_error(status: &Status, bounds: Bounds) -> Option<Status> {
 pub(super) async fn publish(
     member: Member,
     caller: &Caller,
+    starts: Starts,
     header: &PublishHeader,
     parts: Streaming<PublishValuesRequest>,
     bounds: Bounds,
@@ -92,6 +94,8 @@ pub(super) async fn publish(
     let upload_state = UploadState::resume(target.next_sequence);
     let upload = PublishStream {
         member,
+        caller: caller.clone(),
+        starts,
         header,
         target,
         upload_state,
@@ -110,9 +114,14 @@ pub(super) async fn publish(
     .boxed())
 }
 
+/// The outcome of a chunk that has been proposed.
+type Outcome = BoxFuture<'static, Result<Reply, ApiError>>;
+
 /// One stream of one upload.
 struct PublishStream {
     member: Member,
+    caller: Caller,
+    starts: Starts,
     header: Header,
     target: UploadTarget,
     upload_state: UploadState,
@@ -120,9 +129,9 @@ struct PublishStream {
     bounds: Bounds,
     /// A chunk that is being submitted. Only one at a time: proposals that are polled together
     /// may reach the log in any order.
-    submitting: Option<BoxFuture<'static, Result<Submission, ProposeError>>>,
+    submitting: Option<BoxFuture<'static, Result<Outcome, ApiError>>>,
     /// Chunks that have been proposed.
-    in_flight: FuturesOrdered<BoxFuture<'static, Result<Reply, ProposeError>>>,
+    in_flight: FuturesOrdered<Outcome>,
     /// The commit, once it has been proposed. The state rejects it if one of the chunks before it was rejected.
     committing: Option<Result<Submission, ProposeError>>,
     resume_sent: bool,
@@ -138,7 +147,7 @@ impl PublishStream {
             return Ok(Some(Event::Resume(v1::Resume {
                 next_sequence: self.upload_state.next(),
                 accepts_encoded_chunks: true,
-                accepts_empty_digest: self.target.mode == UploadMode::Publishing,
+                accepts_empty_digest: self.target.mode == UploadMode::Publishing && !self.target.keeps_receipts,
             })));
         }
         loop {
@@ -158,8 +167,7 @@ impl PublishStream {
             tokio::select! {
                 Some(submitted) = OptionFuture::from(self.submitting.as_mut()) => {
                     self.submitting = None;
-                    let submitted = submitted.map_err(|error| self.member.api_error(error))?;
-                    self.in_flight.push_back(submitted.outcome().boxed());
+                    self.in_flight.push_back(submitted?);
                 }
                 Some(outcome) = self.in_flight.next() => {
                     let next_sequence = self.handle_outcome(outcome).await?;
@@ -199,6 +207,12 @@ impl PublishStream {
             Some(Part::EncodedChunk(chunk)) => self.handle_chunk(chunk),
             Some(Part::Commit(commit)) => {
                 let commit = Commit::read(&commit)?;
+                if commit.digest.is_none() && self.target.keeps_receipts {
+                    return Err(ApiError::field(
+                        "digest",
+                        "this round needs the content digest; see accepts_empty_digest",
+                    ));
+                }
                 // If the state lacks part of an upload that was sent completely, that is a gap, which the worker fills.
                 // If the stream itself lacks part of it, that is an error.
                 if self.target.mode == UploadMode::Publishing && commit.chunks != self.upload_state.next() {
@@ -216,8 +230,7 @@ impl PublishStream {
         match self.upload_state.chunk(chunk.sequence)? {
             Arrival::Next if self.target.mode == UploadMode::Publishing => {
                 check_chunk(&self.target, &chunk)?;
-                let (consensus, append) = (self.member.consensus.clone(), append_command(&self.header, chunk));
-                self.submitting = Some(async move { consensus.submit(append).await }.boxed());
+                self.submitting = Some(self.submit(append_command(&self.header, chunk)));
                 Ok(None)
             }
             // The worker has published already, so only its commit is compared.
@@ -230,9 +243,24 @@ impl PublishStream {
         }
     }
 
+    /// Submits a chunk. While its round may have to grow, this also waits for the outcome, so that nothing follows a chunk that has
+    /// to be proposed again.
+    fn submit(&self, append: Command) -> BoxFuture<'static, Result<Outcome, ApiError>> {
+        let (member, uid) = (self.member.clone(), self.header.uid);
+        if member.consensus.state().live_round(uid).is_some_and(Round::may_grow) {
+            let (caller, starts) = (self.caller.clone(), self.starts.clone());
+            return async move { Ok(ready(starts.propose_pairs(&member, &caller, uid, append).await).boxed()) }.boxed();
+        }
+        async move {
+            let submitted = member.consensus.submit(append).await.map_err(|error| member.api_error(error))?;
+            Ok(async move { submitted.outcome().await.map_err(|error| member.api_error(error)) }.boxed())
+        }
+        .boxed()
+    }
+
     /// Handles the outcome of a proposed chunk. Returns the number of the next chunk to send.
-    async fn handle_outcome(&mut self, outcome: Result<Reply, ProposeError>) -> Result<u64, ApiError> {
-        match outcome.map_err(|error| self.member.api_error(error)) {
+    async fn handle_outcome(&mut self, outcome: Result<Reply, ApiError>) -> Result<u64, ApiError> {
+        match outcome {
             Ok(Reply::Chunk { next_sequence }) => Ok(next_sequence),
             Ok(other) => Err(unexpected(&other)),
             Err(error) => {
@@ -248,9 +276,9 @@ impl PublishStream {
         match end {
             StreamEnd::Commit(commit) => {
                 let submitted = self.committing.take().filter(|_| self.target.mode == UploadMode::Publishing);
+                let applied = OptionFuture::from(submitted.map(|submitted| outcome_of(&self.member, submitted))).await;
                 let outcome =
-                    finish_commit(&self.member, &self.header, submitted, commit.chunks_digest, || commit.digest)
-                        .await?;
+                    finish_commit(&self.member, &self.header, applied, commit.chunks_digest, || commit.digest).await?;
                 Ok(Some(Event::Published(outcome.into())))
             }
             StreamEnd::CutShort => Err(ApiError::StreamMalformed { why: "it ended before its commit" }.into()),
@@ -308,22 +336,26 @@ pub(super) async fn check_published_meanwhile(
     Err(error)
 }
 
-/// Waits for the outcome of a commit that was `submitted`. Otherwise [compares](compare) it with what is already
-/// published.
+async fn outcome_of(member: &Member, submitted: Result<Submission, ProposeError>) -> Result<Reply, ApiError> {
+    async { submitted?.outcome().await }.await.map_err(|error| member.api_error(error))
+}
+
+/// Answers a commit by the result of its entry. If it has none, or that does not settle it, [compares](compare) it with what is
+/// already published.
 pub(super) async fn finish_commit(
     member: &Member,
     header: &Header,
-    submitted: Option<Result<Submission, ProposeError>>,
+    applied: Option<Result<Reply, ApiError>>,
     chunks: Option<Digest>,
     content: impl FnOnce() -> Option<Digest>,
 ) -> Result<CommitOutcome, ApiError> {
-    if let Some(submitted) = submitted {
-        match async { submitted?.outcome().await }.await {
+    if let Some(applied) = applied {
+        match applied {
             Ok(Reply::Published { already: false }) => return Ok(CommitOutcome::New),
             Ok(Reply::Published { already: true }) => return Ok(CommitOutcome::Already),
             Ok(Reply::Uncompared) => {}
             Ok(other) => return Err(unexpected(&other)),
-            Err(error) => check_published_meanwhile(member, header, member.api_error(error)).await?,
+            Err(error) => check_published_meanwhile(member, header, error).await?,
         }
     }
     compare(member, header, chunks, content).await
@@ -382,7 +414,7 @@ mod tests {
                 chunks_digest: None,
                 seeds: None,
             };
-            let submitting = (mode == UploadMode::Publishing).then(|| member.consensus.submit(command));
+            let submitting = (mode == UploadMode::Publishing).then(|| member.propose(command));
             finish_commit(&member, &header, OptionFuture::from(submitting).await, None, || digest).await
         };
         // Once it has proposed the shred, the leader refuses every entry that the key would encrypt.

@@ -12,7 +12,7 @@ use crate::{
     state::{
         ChunkKey, CommittedUpload, Effect, ExpectedWorkers, FieldViolation, Limits, OnConflict, Phase, Publication,
         Rejection, Reply, Round, Seeds, StagedUpload, State,
-        admission::byte_limit,
+        admission::{Content, byte_limit},
         index::Conflict,
         publication::{MAX_SUPERSEDED, check_pairs},
     },
@@ -91,19 +91,25 @@ impl State {
         Ok(round.commit(commit.worker, &staged, (digest, commit.digest.is_none()), None, limits))
     }
 
-    /// Stages the only chunk of a publication, and commits it.
-    pub(super) fn publish(&self, uid: RoundUid, chunk: Chunk, now: ClusterTime) -> Result<Decision, Rejection> {
+    /// Stages the only chunk of a publication, and commits it. `content` is its content digest, if the leader has computed that.
+    pub(super) fn publish(
+        &self,
+        uid: RoundUid,
+        chunk: Chunk,
+        content: Option<Digest>,
+        now: ClusterTime,
+    ) -> Result<Decision, Rejection> {
         let (round, limits) = self.live_round_and_limits(uid)?;
         let digest = Digest(chunks_digest([&chunk.encoded]));
         if round.has_published(&chunk.worker, chunk.upload) {
-            return Ok(Decision::only(round.compare(chunk.worker, None, Some(digest))));
+            return Ok(Decision::only(round.compare(chunk.worker, content, Some(digest))));
         }
         let (staged, stored) = round.stage(&chunk, limits, now)?;
         // A stream of the same upload has been here first.
         if stored.is_none() && round.index.lock().chunks_digest(&chunk.worker) != digest {
             return Err(Rejection::PublicationIncomplete { worker: chunk.worker });
         }
-        Ok(round.commit(chunk.worker, &staged, (digest, true), stored, limits))
+        Ok(round.commit(chunk.worker, &staged, (content.unwrap_or(digest), content.is_none()), stored, limits))
     }
 
     pub(super) fn abort_publication(
@@ -181,16 +187,19 @@ impl Round {
             ChunkPosition::Next(staged) => staged,
         };
         let pairs = chunk_pairs(encoded).collect::<Result<Vec<_>, _>>().map_err(|_| malformed(sequence))?;
-        check_pairs(pairs.iter().copied(), encoded.len(), sequence, self.spec().values, limits)?;
+        check_pairs(pairs.iter().copied(), encoded.len(), sequence, self.spec().accepted_values(limits), limits)?;
+        let lengths = pairs.iter().map(|(_, value)| value.len() as u32);
         let starts_over = before.next_sequence == 0;
         let staged = StagedUpload {
             next_sequence: sequence + 1,
             pairs: before.pairs + pairs.len() as u64,
             charged_bytes: before.charged_bytes + charged_bytes(1, encoded.len() as u64, pairs.len() as u64),
             active_at: now,
+            longest_value: if self.spec().chooses_length() { lengths.fold(before.longest_value, u32::max) } else { 0 },
             ..before
         };
         self.check_room(worker, &staged, self.max_repeated(&staged), limits)?;
+        self.check_growth(self.held_with(worker, &staged), limits)?;
         let staging = self.index.lock().stage(worker, starts_over, encoded.clone(), &pairs);
         staging.map_err(|key| Rejection::DuplicateKey { key })?;
         Ok((staged, Some((ChunkKey::new(self.uid(), worker, upload, sequence), encoded.clone()))))
@@ -210,7 +219,7 @@ impl Round {
             // No retry of this upload can succeed.
             Err(rejection) => return Decision { reply: Err(rejection), update: self.unstage(worker) },
         };
-        let &StagedUpload { upload, next_sequence: chunks, pairs, charged_bytes, .. } = staged;
+        let &StagedUpload { upload, next_sequence: chunks, pairs, charged_bytes, longest_value, .. } = staged;
         let mut index = self.index.lock();
         if chunks == 0 {
             // Whatever is staged belongs to an abandoned upload.
@@ -218,8 +227,17 @@ impl Round {
         }
         index.publish(&worker);
         let order = self.record.published.len() as u64;
-        let published =
-            CommittedUpload { upload, chunks, pairs, repeated, charged_bytes, digest, digests_chunks, order };
+        let published = CommittedUpload {
+            upload,
+            chunks,
+            pairs,
+            repeated,
+            charged_bytes,
+            digest,
+            digests_chunks,
+            order,
+            longest_value,
+        };
         let update = Update { uid: self.uid(), worker, publication: Some(Publication::Published(published)), chunk };
         Decision { reply: Ok(Reply::Published { already: false }), update: Some(update) }
     }
@@ -357,23 +375,47 @@ impl Round {
         repeated: u64,
         limits: &Limits,
     ) -> Result<(), Rejection> {
-        let limit = self.spec().pair_limit(limits);
-        if self.pairs() + staged.pairs - repeated > limit {
+        let (pairs, limit) = (self.pairs() + staged.pairs - repeated, self.spec().pair_limit(limits));
+        if pairs > limit {
             return Err(Rejection::TooManyPairs { id: self.id().clone(), limit });
         }
-        let replaced = self.secret.publications.get(worker).map_or(0, Publication::charged_bytes);
-        let bytes = self.totals.charged_bytes - replaced + staged.charged_bytes;
-        let limit = byte_limit(self.spec(), limits);
+        let (bytes, limit) = (self.bytes_with(worker, staged), byte_limit(self.spec(), limits));
         if bytes > limit {
             return Err(Rejection::RoundTooLarge { id: self.id().clone(), bytes, limit });
         }
-        Ok(())
+        // Another worker's unfinished upload may never be committed, so its values do not count.
+        let published = if self.totals.long_publications > 0 { self.longest_value() } else { 0 };
+        self.check_table(Content { pairs, bytes, longest_value: published.max(staged.longest_value) }, limits)
+    }
+
+    /// The bytes of all published and staged chunks, once `staged` has replaced what the worker had.
+    fn bytes_with(&self, worker: &WorkerName, staged: &StagedUpload) -> u64 {
+        let replaced = self.secret.publications.get(worker).map_or(0, Publication::charged_bytes);
+        self.totals.charged_bytes - replaced + staged.charged_bytes
+    }
+
+    /// Likewise, all of their content. Whichever uploads are committed, the round then has no more than this.
+    fn held_with(&self, worker: &WorkerName, staged: &StagedUpload) -> Content {
+        let publications = &self.secret.publications;
+        let pairs = self.totals.held_pairs - publications.get(worker).map_or(0, Publication::pairs) + staged.pairs;
+        // Values of the default length always fit, so most rounds need not visit their publications.
+        let long = publications.values().take_while(|_| self.totals.long_publications > 0);
+        let longest_value = long.map(Publication::longest_value).fold(staged.longest_value, u32::max);
+        Content { pairs, bytes: self.bytes_with(worker, staged), longest_value }
     }
 }
 
 impl StagedUpload {
     fn empty(upload: UploadId, superseded: Vec<UploadId>) -> Self {
-        Self { upload, next_sequence: 0, pairs: 0, charged_bytes: 0, active_at: ClusterTime(0), superseded }
+        Self {
+            upload,
+            next_sequence: 0,
+            pairs: 0,
+            charged_bytes: 0,
+            active_at: ClusterTime(0),
+            superseded,
+            longest_value: 0,
+        }
     }
 }
 

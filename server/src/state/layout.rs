@@ -1,0 +1,67 @@
+//! Chooses the rows and the hint of a round's table, where its request has left them to the nodes.
+//!
+//! The choice depends only on the spec, the table's public capacity and the length of the longest value, so all members make the
+//! same one. It shows that length only rounded up to a power of two. Like the reservations, these rules may change only with a new
+//! cluster version.
+
+use silhouette_okvs::{ValueLayout, public_capacity};
+use silhouette_pir::{HintSize, Plan};
+
+use super::{EncodingPlanError, Limits, RoundSpec};
+
+/// Up to this capacity, a table keeps the default rows and the full hint. Among so few pairs, fitted rows could give a value away,
+/// and a small hint can take five times the memory.
+pub(super) const SMALL_CAPACITY: u64 = 1 << 14;
+
+/// The shortest values for which rows are fitted. Shorter rows would save little beside their tag.
+const MIN_CHOSEN_BYTES: u32 = 8;
+
+/// The longest values that a round takes without stating their length. Every answer is as long as a row.
+const MAX_CHOSEN_BYTES: u32 = 1 << 10;
+
+impl RoundSpec {
+    pub(crate) fn chooses_length(&self) -> bool {
+        self.choices.is_some_and(|choices| choices.length)
+    }
+
+    /// The lengths that published values may have.
+    pub fn accepted_values(&self, limits: &Limits) -> ValueLayout {
+        if self.chooses_length() {
+            ValueLayout::Variable { max_bytes: MAX_CHOSEN_BYTES.min(limits.max_value_bytes) }
+        } else {
+            self.values
+        }
+    }
+
+    /// The length of values for which a table of this capacity has room, if the nodes choose it.
+    pub(super) fn chosen_value_bytes(&self, capacity: u64, longest_value: u32) -> Option<u32> {
+        let least = if capacity > SMALL_CAPACITY { MIN_CHOSEN_BYTES } else { Self::DEFAULT_VALUE_BYTES };
+        self.chooses_length().then(|| longest_value.max(least).next_power_of_two())
+    }
+
+    /// Whether the nodes choose a small hint for a table of this capacity.
+    pub(super) fn chooses_small_hint(&self, capacity: u64) -> bool {
+        self.choices.is_some_and(|choices| choices.hint) && capacity > SMALL_CAPACITY
+    }
+
+    /// The values of a table whose length the nodes may have chosen.
+    pub(super) fn values_with(&self, chosen_bytes: Option<u32>) -> ValueLayout {
+        chosen_bytes.map_or(self.values, |max_bytes| ValueLayout::Variable { max_bytes })
+    }
+
+    /// The hint of a table for which the nodes may have chosen a small one.
+    pub(super) const fn hint_with(&self, is_small_chosen: bool) -> HintSize {
+        if self.small_hint || is_small_chosen { HintSize::Small } else { HintSize::Full }
+    }
+
+    /// The plan for this many pairs, of which it shows only the public capacity.
+    pub(super) fn plan_for(&self, pairs: u64, longest_value: u32) -> Result<Plan, EncodingPlanError> {
+        let capacity = public_capacity(pairs, self.max_pairs)?;
+        let rows = self.rows(self.values_with(self.chosen_value_bytes(capacity, longest_value)));
+        let is_small_chosen = self.chooses_small_hint(capacity);
+        // Readers still pad to the expected lookups, but a library's `get` makes only one.
+        let lookups = if is_small_chosen { 1 } else { self.expected_lookups };
+        Plan::with_hint_size(capacity, rows, lookups, self.hint_with(is_small_chosen))
+            .map_err(|error| EncodingPlanError::Plan(error.to_string()))
+    }
+}

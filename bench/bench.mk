@@ -1,6 +1,6 @@
 # The parts of `make bench`, each of which is a target bench-run-PART. Included by the Makefile; see bench/README.md.
 
-BENCH_DEFAULT := release okvs pir scan system browser
+BENCH_DEFAULT := release defaults okvs pir scan system browser
 BENCH_OPTIONAL := rounds checks lists limits large mirrors readers load profile
 
 .PHONY: bench-builds $(addprefix bench-run-,$(BENCH_DEFAULT) $(BENCH_OPTIONAL))
@@ -18,8 +18,9 @@ OLD_BUILD = $(CACHE)/optimised/$(RELEASED_COMMIT)-$(word 2,$(shell rustc --versi
 BUILDS = "$(or $(OLD),$(OLD_BUILD))" "$(or $(NEW),$(BIN))"
 COMPARE_CHECKS = PYTHONPATH=tests/tools python3 bench/release/checks.py $(BUILDS) --report "$(REPORT)"
 # Cargo runs a benchmark in its package's folder, so the paths must be absolute.
-COMPARE_ROUNDS = new=$$(realpath "$(or $(NEW),$(BIN))") && old=$$(realpath "$(or $(OLD),$(OLD_BUILD))") && \
-	SILHOUETTE_BINARIES="$$new" $(CLUSTERS) last-release "$$old" "$$new"
+COMPARE_CLUSTERS = new=$$(realpath "$(or $(NEW),$(BIN))") && old=$$(realpath "$(or $(OLD),$(OLD_BUILD))") && \
+	SILHOUETTE_BINARIES="$$new" $(CLUSTERS) $(1) "$$old" "$$new"
+COMPARE_ROUNDS = $(call COMPARE_CLUSTERS,last-release)
 
 # This part includes the next two.
 bench-run-release: bench-builds
@@ -32,6 +33,9 @@ bench-run-rounds: bench-builds
 bench-run-checks: SIZE := 1e6
 bench-run-checks: bench-builds
 	$(COMPARE_CHECKS) --keys $(SIZE)
+
+bench-run-defaults: bench-builds
+	$(call COMPARE_CLUSTERS,defaults)
 
 bench-builds:
 	@tools/setup.sh python3

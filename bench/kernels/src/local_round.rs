@@ -24,7 +24,7 @@ impl LocalRound {
         Self::with_plan(size, &size.plan()?)
     }
 
-    /// The same with another plan than the default.
+    /// The same with another plan.
     pub fn with_plan(size: Size, plan: &Plan) -> Result<Self> {
         let threads = NonZeroUsize::new(machine::cores()).unwrap_or(NonZeroUsize::MIN);
         let encoding = encode_by(plan, &size.content(), threads)?;

@@ -12,8 +12,8 @@ use anyhow::{Context as _, Result};
 
 use crate::{
     parts::{
-        AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DETAILS, DOMAINS, ETCD,
-        GIGABYTE, LARGE_LIST, MIRRORS, OKVS, PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
+        AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DEFAULTS, DETAILS, DOMAINS,
+        ETCD, GIGABYTE, LARGE_LIST, MIRRORS, OKVS, PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
     },
     plot::{Bar, ratios},
     report::{Report, Row},
@@ -28,29 +28,15 @@ const CHART: &str = "docs/pictures/performance.svg";
 const README: &str = "README.md";
 
 /// The rows of the README: their part and name, and their wording there.
-const HEADLINES: [(&str, &str, &str); 10] = [
+const HEADLINES: [(&str, &str, &str); 8] = [
     (
         PEERS,
         "a million pairs, default: traffic of a first lookup",
-        "traffic of a first private lookup in a million pairs, by default",
+        "traffic of a first private lookup in a million pairs",
     ),
-    (PEERS, "a million pairs, default: traffic of a further lookup", "traffic of each further lookup, by default"),
-    (
-        PEERS,
-        "a million pairs, tuned: traffic of a first lookup",
-        "traffic of a first private lookup, with `--value-type u64 --small-hint --expected-lookups 1`",
-    ),
-    (PEERS, "a million pairs, default: the node's time for a lookup", "the node's time for a lookup, by default"),
-    (
-        PEERS,
-        "a million pairs, tuned: the node's time for a lookup",
-        "the node's time for a lookup, with those three flags",
-    ),
-    (
-        CAPACITY,
-        "prepare 2^20 x 64 B",
-        "encoding alone, for a million pairs with values of 64 bytes (the default limit)",
-    ),
+    (PEERS, "a million pairs, default: traffic of a further lookup", "traffic of each further lookup"),
+    (PEERS, "a million pairs, default: the node's time for a lookup", "the node's time for a lookup"),
+    (CAPACITY, "prepare 2^20 x 64 B", "encoding alone, for a million pairs with values of 64 bytes and a full hint"),
     (
         BUSY_CLUSTER,
         "default rounds: throughput",
@@ -130,7 +116,7 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
 
     let cores = (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"]));
     let mut comparisons = vec![by_size("downloads", tables::DOWNLOADS), alone(GIGABYTE), cores];
-    comparisons.extend([OKVS, PEERS, ETCD, BUSY_CLUSTER].map(beside_peers));
+    comparisons.extend([OKVS, PEERS, DEFAULTS, ETCD, BUSY_CLUSTER].map(beside_peers));
     fill(&root.join(COMPARISONS_PAGE), &comparisons)?;
 
     let mut large_lists = part(LARGE_LIST);

@@ -1,9 +1,9 @@
-//! The flags of `round start` that make lookups cheaper, and the traffic that follows from them.
+//! The flags of `round start` that change what lookups cost, and the traffic that follows from them.
 //!
 //! A test of the manual runs these flags on a real node, and compares the bytes that it counts with the published ones.
 
 use anyhow::Result;
-use silhouette_pir::{HintSize, Method, Plan, choose_method, okvs::ValueLayout, padded_lookups};
+use silhouette_pir::{HintSize, Method, Plan, choose_method, okvs::ValueLayout};
 
 use crate::rounds::{EXPECTED_LOOKUPS, Size};
 
@@ -16,39 +16,41 @@ const FRAMING_BYTES: u64 = 1_000;
 /// The options of a round of a million numbers.
 #[derive(Debug, Clone, Copy)]
 pub struct Tuning {
-    /// The flags besides `--workers` and `--max-pairs`.
-    pub flags: &'static str,
+    /// The flags besides `--workers`, as the manual shows them. A bound is `--max-pairs 1048576`.
+    pub label: &'static str,
     values: ValueLayout,
     hint_size: HintSize,
-    /// The queries of a call with one key.
-    pub expected_lookups: u32,
+    planned_lookups: u32,
 }
 
-/// A round without further flags.
+/// The layout that nodes choose for a round without flags: rows that fit its values, and a small hint for one lookup.
 pub const DEFAULT: Tuning = Tuning {
-    flags: "",
-    values: ValueLayout::Variable { max_bytes: 64 },
-    hint_size: HintSize::Full,
-    expected_lookups: EXPECTED_LOOKUPS,
+    label: "none, or a bound and `--max-value-bytes 8`",
+    values: ValueLayout::Variable { max_bytes: MILLION.value_bytes },
+    hint_size: HintSize::Small,
+    planned_lookups: 1,
 };
-const NUMBERS: Tuning = Tuning { flags: "--value-type u64", values: ValueLayout::Fixed { bytes: 8 }, ..DEFAULT };
-const SMALL_HINT: Tuning = Tuning { flags: "--value-type u64 --small-hint", hint_size: HintSize::Small, ..NUMBERS };
-/// The round in which a single lookup takes the fewest bytes.
-pub const TUNED: Tuning =
-    Tuning { flags: "--value-type u64 --small-hint --expected-lookups 1", expected_lookups: 1, ..SMALL_HINT };
+const BOUNDED: Tuning = Tuning { label: "a bound", values: ValueLayout::Variable { max_bytes: 64 }, ..DEFAULT };
+const NUMBERS: Tuning = Tuning { label: "`--value-type u64`", values: ValueLayout::Fixed { bytes: 8 }, ..DEFAULT };
+const FULL_HINT: Tuning = Tuning {
+    label: "`--expected-lookups 6 --max-value-bytes 64`",
+    hint_size: HintSize::Full,
+    planned_lookups: EXPECTED_LOOKUPS,
+    ..BOUNDED
+};
 
-/// Each adds a flag to the one before.
-pub const TUNINGS: [Tuning; 4] = [DEFAULT, NUMBERS, SMALL_HINT, TUNED];
+/// The rows of the manual's table.
+pub const TUNINGS: [Tuning; 4] = [DEFAULT, NUMBERS, BOUNDED, FULL_HINT];
 
 impl Tuning {
     /// The dimensions of the round.
     pub fn plan(self) -> Result<Plan> {
-        Ok(Plan::with_hint_size(MILLION.pairs(), self.values, self.expected_lookups, self.hint_size)?)
+        Ok(Plan::with_hint_size(MILLION.pairs(), self.values, self.planned_lookups, self.hint_size)?)
     }
 
-    /// The traffic of a new client that looks up this many keys in one call. It downloads the round if that is cheaper.
-    pub fn first_kilobytes(self, keys: u64) -> Result<f64> {
-        let (plan, lookups) = (self.plan()?, padded_lookups(keys, self.expected_lookups));
+    /// The traffic of a new client whose call has this many lookups, including dummies. It may download the round instead.
+    pub fn first_kilobytes(self, lookups: u64) -> Result<f64> {
+        let plan = self.plan()?;
         Ok(match choose_method(&plan, lookups, true) {
             Method::Queries => plan.hint_bytes() as f64 / 1e3 + call_kilobytes(&plan, lookups),
             Method::Download => plan.encoding_bytes() as f64 / 1e3,

@@ -18,6 +18,8 @@ pub const DOMAINS: &str = "domains";
 pub const OKVS: &str = "okvs";
 /// Private lookups beside other libraries. In each row, less is better.
 pub const PEERS: &str = "peers";
+/// Rounds without flags, beside the last release.
+pub const DEFAULTS: &str = "defaults";
 /// A lookup in the database of 1 GB that papers use.
 pub const GIGABYTE: &str = "gigabyte";
 /// Rounds and failover beside etcd. In each row, less is better.
@@ -42,7 +44,7 @@ pub const CAPACITY: &str = "capacity";
 pub const CORES: &str = "cores";
 
 /// The parts whose rows are kept in `bench/figures.json`.
-pub const PUBLISHED: [&str; 20] = [
+pub const PUBLISHED: [&str; 21] = [
     CHECKS,
     BROWSER,
     SIZING,
@@ -52,6 +54,7 @@ pub const PUBLISHED: [&str; 20] = [
     DOMAINS,
     OKVS,
     PEERS,
+    DEFAULTS,
     GIGABYTE,
     ETCD,
     BUSY_CLUSTER,

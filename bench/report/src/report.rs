@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::machine;
 
+/// The unit of a count in which more is better.
+pub const OPEN_ROUNDS: &str = "open rounds";
+
 /// What was measured. All figures have the row's unit; those that are missing were not measured.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Row {

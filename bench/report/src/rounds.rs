@@ -8,7 +8,7 @@ use silhouette_pir::{
     okvs::{CellSeed, Encoding, HashSeed, ValueLayout, encode},
 };
 
-/// Lookups of a client that a round is planned for: the server's default.
+/// The multiple to which readers pad their lookups by default. A round that states it gets a full hint, planned for that many.
 pub const EXPECTED_LOOKUPS: u32 = 6;
 
 /// Public and secret seed of every encoding here.
@@ -29,7 +29,7 @@ impl Size {
         1 << self.log_pairs
     }
 
-    /// Dimensions of such a round.
+    /// Dimensions of such a round, if it states the length of its values and [`EXPECTED_LOOKUPS`].
     pub fn plan(self) -> Result<Plan> {
         Ok(Plan::new(self.pairs(), ValueLayout::Fixed { bytes: self.value_bytes }, EXPECTED_LOOKUPS)?)
     }

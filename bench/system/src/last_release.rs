@@ -6,7 +6,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use silhouette_harness::{cluster::Cluster, rounds::live_members};
+use silhouette_harness::{cluster::Cluster, configuration::Configuration, rounds::live_members};
 use silhouette_report::{
     parts::DETAILS,
     report::{Bound, Report, Row},
@@ -75,7 +75,8 @@ pub(crate) async fn measure(report: &mut Report, old: &Path, new: &Path) -> Resu
 
 /// Returns each of the [`MEASURES`] for both servers. The one at index `first` begins.
 async fn take_turns(servers: &[PathBuf; 2], first: usize) -> Result<[[f64; 2]; MEASURES.len()]> {
-    let mut clusters = [cluster_of(&servers[0]).await?, cluster_of(&servers[1]).await?];
+    let mut clusters =
+        [cluster_of(&servers[0], 3, configuration()).await?, cluster_of(&servers[1], 3, configuration()).await?];
     let lone = lone_rounds(&clusters).await?;
     let mut both = async |name, workload| {
         let mut turns = [
@@ -114,16 +115,17 @@ async fn lone_rounds(clusters: &[Cluster; 2]) -> Result<[f64; 2]> {
     medians_in_turns(LONE_ROUNDS, milliseconds).await
 }
 
-async fn cluster_of(server: &Path) -> Result<Cluster> {
-    let mut cluster = Cluster::unstarted(3, configuration())?;
-    (0..3).for_each(|node| cluster.node_mut(node).run_program(server));
+/// A cluster whose nodes run this program.
+pub(crate) async fn cluster_of(server: &Path, nodes: usize, configuration: Configuration) -> Result<Cluster> {
+    let mut cluster = Cluster::unstarted(nodes, configuration)?;
+    (0..nodes).for_each(|node| cluster.node_mut(node).run_program(server));
     cluster.start_all().await?;
     cluster.form().await?;
     Ok(cluster)
 }
 
 /// The first two numbers of a server's version, such as `0.9`.
-fn release_of(server: &Path) -> Result<String> {
+pub(crate) fn release_of(server: &Path) -> Result<String> {
     let output = Command::new(server).arg("--version").output();
     let text = String::from_utf8(output.with_context(|| format!("cannot run {}", server.display()))?.stdout)?;
     let release = text.split_whitespace().nth(1).and_then(|version| version.rsplit_once('.'));

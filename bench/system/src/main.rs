@@ -4,6 +4,7 @@ mod busy_cluster;
 mod check_costs;
 mod cores;
 mod crowds;
+mod defaults;
 mod etcd;
 mod failover;
 mod growth;
@@ -59,7 +60,7 @@ struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Everything but the load test and the comparison with a release.
+    /// Everything but the load test and the comparisons with a release.
     All {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
@@ -88,6 +89,13 @@ enum Benchmark {
     },
     /// Small rounds, alone and 32 at once, beside an earlier release.
     LastRelease {
+        /// The folder with the release's optimised programs.
+        old: PathBuf,
+        /// The folder with the programs to judge.
+        new: PathBuf,
+    },
+    /// Rounds without flags, beside an earlier release: lookups, processor time, open rounds and a burst.
+    Defaults {
         /// The folder with the release's optimised programs.
         old: PathBuf,
         /// The folder with the programs to judge.
@@ -195,6 +203,7 @@ impl Benchmark {
             Self::Publish { etcd } => publishing::measure(report, etcd).await,
             Self::BusyCluster { etcd } => busy_cluster::measure(report, etcd).await,
             Self::LastRelease { old, new } => last_release::measure(report, old, new).await,
+            Self::Defaults { old, new } => defaults::measure(report, old, new).await,
             Self::Step { etcd } => iteration::measure(report, etcd).await,
             Self::Cores => cores::measure(report, graph).await,
             Self::Parties => parties::measure(report, graph.context("name a graph with --graph")?).await,

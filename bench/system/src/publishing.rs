@@ -14,7 +14,7 @@ use silhouette_report::{
 
 use crate::{
     etcd::{Etcd, packed},
-    rounds::{VALUE_BYTES, Workers, cluster, median, medians_in_turns, parts, secured_cluster},
+    rounds::{Options, VALUE_BYTES, Workers, cluster, median, medians_in_turns, parts, secured_cluster},
     turns::beside_etcd,
 };
 
@@ -38,14 +38,14 @@ struct Work {
     pairs: u64,
     rounds: usize,
     until: Until,
-    is_plain: bool,
+    options: Options,
 }
 
 pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
-    let small = Work { workers: 4, pairs: 1_000, rounds: 101, until: Until::Ready, is_plain: false };
+    let small = Work { workers: 4, pairs: 1_000, rounds: 101, until: Until::Ready, options: Options::FullHint };
     for (name, work, most) in [
         ("a round of 4 workers with 250 pairs each", small, 4.0),
-        ("the same round, plain", Work { is_plain: true, ..small }, 2.5),
+        ("the same round, plain", Work { options: Options::Plain, ..small }, 2.5),
         (
             "a round of 1,024 workers with one pair each",
             Work { workers: 1_024, pairs: 1_024, rounds: 51, ..small },
@@ -54,7 +54,8 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
     ] {
         report.add(work.compare(etcd, name, most).await?.0)?;
     }
-    let million = Work { workers: WORKERS, pairs: MILLION, rounds: 9, until: Until::Durable, is_plain: false };
+    let million =
+        Work { workers: WORKERS, pairs: MILLION, rounds: 9, until: Until::Durable, options: Options::FullHint };
     let (durable, to_ready) = million.compare(etcd, "a million pairs, until they are durable", 4.0).await?;
     report.add(durable)?;
     let row = Row::new(DETAILS, "a million pairs, from durable to Ready", "ms", to_ready * 1e3);
@@ -66,8 +67,7 @@ impl Work {
     /// a list of pairs for each worker.
     async fn compare(self, program: &Path, name: &str, most: f64) -> Result<(Row, f64)> {
         let (cluster, etcd) = (cluster(NODES).await?, Etcd::start(program).await?);
-        let (workers, wire) =
-            (Workers::of(&cluster, self.workers)?.with_plain_rounds(self.is_plain), cluster.node(0).wire()?);
+        let (workers, wire) = (Workers::of(&cluster, self.workers)?.with(self.options), cluster.node(0).wire()?);
         let (members, to_ready) = (live_members(&cluster).await?, RefCell::new(Vec::new()));
         let ours = async |turn| {
             let round = workers.publish(&format!("round-{turn}"), self.pairs, VALUE_BYTES).await?;

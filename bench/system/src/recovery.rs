@@ -14,7 +14,7 @@ use silhouette_proto::{ChunkWriter, content_digest, pair_digest, v1};
 use silhouette_report::{
     parts::{DETAILS, RECOVERY},
     report::{Bound, Report, Row},
-    rounds::{key, value},
+    rounds::{EXPECTED_LOOKUPS, key, value},
 };
 use tokio::{select, time::sleep};
 
@@ -60,7 +60,7 @@ async fn returning_follower(report: &mut Report) -> Result<()> {
     let client = cluster.client()?;
     let pairs: Vec<_> = (0..PAIRS).map(|pair| (key(pair), value(pair, VALUE_BYTES))).collect();
     for round in 0..OPEN_ROUNDS {
-        let spec = RoundSpec::for_workers(2).max_pairs(PAIRS).values_of(VALUE_BYTES);
+        let spec = RoundSpec::for_workers(2).max_pairs(PAIRS).values_of(VALUE_BYTES).expected_lookups(EXPECTED_LOOKUPS);
         client.publish(client.start_round(format!("open-{round}"), &spec).await?.uid, "w0", pairs.clone()).await?;
     }
     cluster.settled().await?;

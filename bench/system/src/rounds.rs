@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
 use silhouette_client::{Client, RoundSpec, RoundUid};
 use silhouette_harness::{certificates::Certificates, cluster::Cluster, configuration::Configuration};
-use silhouette_report::rounds::{key, value};
+use silhouette_report::rounds::{EXPECTED_LOOKUPS, key, value};
 
 /// The length of values, unless a row says otherwise.
 pub(crate) const VALUE_BYTES: u32 = 8;
@@ -68,7 +68,19 @@ pub(crate) fn parts(workers: usize, pairs: u64, value_bytes: u32) -> Vec<Vec<(Ve
 /// The client of each worker.
 pub(crate) struct Workers {
     clients: Vec<Client>,
-    is_plain: bool,
+    options: Options,
+}
+
+/// What a round states besides its workers.
+#[derive(Clone, Copy)]
+pub(crate) enum Options {
+    None,
+    /// The most pairs, and the longest value.
+    Bounds,
+    /// The most pairs, the exact length of values, and the expected lookups. Its table is that of `Size::plan`.
+    FullHint,
+    /// A plain round, with the most pairs and the exact length of values.
+    Plain,
 }
 
 /// A round that became Ready.
@@ -85,17 +97,22 @@ impl Workers {
     pub(crate) fn of(cluster: &Cluster, count: usize) -> Result<Self> {
         let client = || cluster.client_builder().timeout(TIME_LIMIT).attempt_timeout(TIME_LIMIT).build();
         let clients: Vec<_> = (0..count.min(CLIENTS)).map(|_| client()).collect::<Result<_, _>>()?;
-        Ok(Self { clients: clients.into_iter().cycle().take(count).collect(), is_plain: false })
+        Ok(Self { clients: clients.into_iter().cycle().take(count).collect(), options: Options::FullHint })
     }
 
-    /// The same workers, with rounds that are plain or not.
-    pub(crate) fn with_plain_rounds(self, is_plain: bool) -> Self {
-        Self { is_plain, ..self }
+    /// The same workers, whose rounds have other options than a full hint.
+    pub(crate) fn with(self, options: Options) -> Self {
+        Self { options, ..self }
     }
 
     fn spec(&self, pairs: u64, value_bytes: u32) -> RoundSpec {
-        let spec = RoundSpec::for_workers(self.clients.len() as u32).max_pairs(pairs).values_of(value_bytes);
-        if self.is_plain { spec.plain() } else { spec }
+        let spec = RoundSpec::for_workers(self.clients.len() as u32);
+        match self.options {
+            Options::None => spec,
+            Options::Bounds => spec.max_pairs(pairs).values_up_to(value_bytes),
+            Options::FullHint => spec.max_pairs(pairs).values_of(value_bytes).expected_lookups(EXPECTED_LOOKUPS),
+            Options::Plain => spec.max_pairs(pairs).values_of(value_bytes).plain(),
+        }
     }
 
     /// Starts a round of at most this many pairs.

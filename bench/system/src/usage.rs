@@ -1,8 +1,15 @@
 //! Resource usage of a process.
 
-use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command, time::Instant};
+use std::{
+    collections::HashMap,
+    fs,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Instant,
+};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use silhouette_harness::cluster::Cluster;
 
 /// Clock ticks of Linux in a second, as processes see them.
@@ -51,6 +58,30 @@ pub(crate) fn cpu_seconds(id: u32) -> Result<f64> {
     let (_, fields) = status.rsplit_once(')').context("a process has a name")?;
     let ticks = fields.split_whitespace().skip(11).take(2).map(str::parse::<f64>);
     Ok(ticks.sum::<Result<f64, _>>()? / TICKS)
+}
+
+/// The nanoseconds that each thread of a cluster's nodes has run. Unlike ticks, they can time a single lookup, but they leave out
+/// threads that have ended.
+pub(crate) struct ThreadTimes(HashMap<PathBuf, u64>);
+
+impl ThreadTimes {
+    pub(crate) fn of(cluster: &mut Cluster) -> Result<Self> {
+        let mut times = HashMap::new();
+        for node in 0..cluster.nodes().len() {
+            for thread in fs::read_dir(format!("/proc/{}/task", cluster.node_mut(node).process()?.id()))? {
+                let path = thread?.path().join("schedstat");
+                let Ok(text) = fs::read_to_string(&path) else { continue };
+                times.insert(path, text.split(' ').next().unwrap_or_default().parse()?);
+            }
+        }
+        ensure!(!times.is_empty(), "this kernel does not show how long threads have run");
+        Ok(Self(times))
+    }
+
+    pub(crate) fn milliseconds_since(&self, earlier: &Self) -> f64 {
+        let since = |(thread, time): (_, &u64)| time.saturating_sub(earlier.0.get(thread).copied().unwrap_or(0));
+        self.0.iter().map(since).sum::<u64>() as f64 / 1e6
+    }
 }
 
 /// Bytes that the open connections of a process have sent and received, together.

@@ -1,11 +1,12 @@
 //! Rows of the report as tables in Markdown.
 
 use anyhow::Result;
+use silhouette_pir::padded_lookups;
 
 use super::labels::shorten;
 use crate::{
     capacity,
-    report::{Goal, Row, grouped, two_digits},
+    report::{Goal, OPEN_ROUNDS, Row, grouped, two_digits},
     rounds::{EXPECTED_LOOKUPS, Size},
     tuning::{TUNINGS, Tuning, call_kilobytes},
 };
@@ -27,7 +28,7 @@ fn with_unit(figure: Option<f64>, unit: &str) -> String {
         "MB" if figure >= 1e3 => with_unit(Some(figure / 1e3), "GB"),
         "MiB" if figure >= 1024.0 => with_unit(Some(figure / 1024.0), "GiB"),
         "s" if figure >= 120.0 => with_unit(Some(figure / 60.0), "min"),
-        "round trips" => figure.to_string(),
+        "round trips" | OPEN_ROUNDS => figure.to_string(),
         _ if figure == 0.0 => "0".to_owned(),
         _ => format!("{} {unit}", two_digits(figure)).trim_end().to_owned(),
     }
@@ -39,7 +40,7 @@ fn ours(row: &Row) -> String {
 
 /// The peer's name and figure, which is bold if it beats ours.
 fn peer(row: &Row) -> String {
-    let peer_wins = if row.is_rate() { row.peer > row.ours } else { row.peer < row.ours };
+    let peer_wins = if row.is_rate() || row.unit == OPEN_ROUNDS { row.peer > row.ours } else { row.peer < row.ours };
     let emphasis = if peer_wins { "**" } else { "" };
     let named = |name| format!("{name}: {emphasis}{}{emphasis}", with_unit(row.peer, &row.unit));
     row.beside.as_ref().map(named).unwrap_or_default()
@@ -220,14 +221,16 @@ pub(super) fn capacities(rows: &[&Row]) -> Result<String> {
 /// A new client's traffic by the round's flags and the number of keys, which follows from the plan.
 pub(super) fn tunings() -> Result<String> {
     let cells = |tuning: Tuning| {
-        let mut cells = vec![if tuning.flags.is_empty() { "none".to_owned() } else { format!("`{}`", tuning.flags) }];
-        for keys in [1, 10, 100, 1_000] {
-            cells.push(with_unit(Some(tuning.first_kilobytes(keys)?), "KB"));
+        let mut cells = vec![tuning.label.to_owned()];
+        let padded = [1, 10, 100, 1_000].map(|keys| padded_lookups(keys, EXPECTED_LOOKUPS));
+        for queries in padded.into_iter().chain([1]) {
+            cells.push(with_unit(Some(tuning.first_kilobytes(queries)?), "KB"));
         }
         Ok(cells)
     };
     let rows = TUNINGS.into_iter().map(cells).collect::<Result<Vec<_>>>()?;
-    Ok(table(&["flags of `round start`", "1 key", "10 keys", "100 keys", "1,000 keys"], rows.into_iter()))
+    let titles = ["flags of `round start`", "1 key", "10 keys", "100 keys", "1,000 keys", "a library's `get`"];
+    Ok(table(&titles, rows.into_iter()))
 }
 
 #[cfg(test)]

@@ -3,16 +3,20 @@
 use std::{fs, num::NonZeroUsize};
 
 use anyhow::Result;
-use silhouette_pir::{Database, Plan, okvs::RowLayout};
+use silhouette_pir::{
+    Database, Plan,
+    okvs::{RowLayout, limit_vectors},
+};
 
 use crate::{
+    instructions::has_vectors,
     local_round::LocalRound,
     parts::{DETAILS, PEERS},
     peers::{chalamet, simple_pir},
     report::{Bound, Report, Row, SetGoal},
     rounds::{EXPECTED_LOOKUPS, Size, encode_by},
     stopwatch::{FEW, MANY, fastest_alone, in_turns},
-    tuning::{DEFAULT, MILLION, TUNED, call_kilobytes},
+    tuning::{DEFAULT, MILLION, call_kilobytes},
 };
 
 const SMALL: Size = Size { log_pairs: 16, value_bytes: 8 };
@@ -27,30 +31,36 @@ pub fn measure(report: &mut Report) -> Result<()> {
     beside_retrieval_alone(report)
 }
 
-/// One key. A default round pads it with five dummies, which count on our side only.
+/// A library's `get` in a round without flags, which sends one query.
 fn beside_chalamet(report: &mut Report) -> Result<()> {
     let has_room = available_bytes().is_some_and(|bytes| bytes >= CHALAMET_BYTES_PER_PAIR * MILLION.pairs());
     let peer = has_room.then(|| chalamet::measure(&MILLION.content())).transpose()?.map(|peer| {
         let (first, further) = (peer.first_bytes as f64 / 1e3, peer.lookup_bytes as f64 / 1e3);
         [first + further, further, peer.answer * 1e3]
     });
-    for (kind, tuning) in [("default", DEFAULT), ("tuned", TUNED)] {
-        let (plan, queries) = (tuning.plan()?, tuning.expected_lookups);
-        let seconds = answer_seconds(&LocalRound::with_plan(MILLION, &plan)?.database, queries)?;
-        let figures: [(_, _, _, SetGoal); 3] = [
-            ("traffic of a first lookup", "KB", tuning.first_kilobytes(1)?, Row::ratio_guard),
-            ("traffic of a further lookup", "KB", call_kilobytes(&plan, queries.into()), Row::ratio_guard),
-            ("the node's time for a lookup", "ms", seconds * 1e3, Row::ratio_target),
-        ];
-        for (number, (measure, unit, ours, set_goal)) in figures.into_iter().enumerate() {
-            let name = format!("a million pairs, {kind}: {measure}");
-            report.add(match peer {
-                Some(peer) => {
-                    set_goal(Row::new(PEERS, name, unit, ours).beside("ChalametPIR", peer[number]), Bound::AtMost(1.0))
-                }
-                None => Row::not_run(PEERS, name, unit, Some("ChalametPIR needs more memory than is available")),
-            })?;
-        }
+    let plan = DEFAULT.plan()?;
+    let milliseconds = |bits| {
+        limit_vectors(bits);
+        let seconds = LocalRound::with_plan(MILLION, &plan).and_then(|round| answer_seconds(&round.database, 1));
+        limit_vectors(u32::MAX);
+        anyhow::Ok(seconds? * 1e3)
+    };
+    let mut add = |measure, unit, ours, theirs: Option<f64>, set_goal: SetGoal, most| {
+        let name = format!("a million pairs, default: {measure}");
+        report.add(match theirs {
+            Some(theirs) => {
+                set_goal(Row::new(PEERS, name, unit, ours).beside("ChalametPIR", theirs), Bound::AtMost(most))
+            }
+            None => Row::not_run(PEERS, name, unit, Some("ChalametPIR needs more memory than is available")),
+        })
+    };
+    let [first, further, time] = [0, 1, 2].map(|number| peer.map(|peer| peer[number]));
+    add("traffic of a first lookup", "KB", DEFAULT.first_kilobytes(1)?, first, Row::ratio_guard, 0.02)?;
+    add("traffic of a further lookup", "KB", call_kilobytes(&plan, 1), further, Row::ratio_guard, 0.02)?;
+    let most = if has_vectors(512) { 0.25 } else { 0.5 };
+    add("the node's time for a lookup", "ms", milliseconds(u32::MAX)?, time, Row::ratio_target, most)?;
+    if has_vectors(256) {
+        add("that time with AVX2 only", "ms", milliseconds(256)?, time, Row::ratio_target, 0.5)?;
     }
     Ok(())
 }

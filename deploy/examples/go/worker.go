@@ -99,7 +99,6 @@ func publish(ctx context.Context, rounds v1.RoundsClient) (string, error) {
 
 	started, err := rounds.StartRound(ctx, &v1.StartRoundRequest{RoundId: *roundID, Spec: &v1.RoundSpec{
 		Expected:    &v1.RoundSpec_WorkerCount{WorkerCount: uint32(*workers)},
-		MaxPairs:    proto.Uint64(100_000),
 		ValueLength: &v1.RoundSpec_FixedValueBytes{FixedValueBytes: 8},
 		ValueType:   v1.ValueType_VALUE_TYPE_U64,
 		Plain:       true,
@@ -110,7 +109,7 @@ func publish(ctx context.Context, rounds v1.RoundsClient) (string, error) {
 	uid := started.Round.RoundUid
 	published, err := rounds.PublishBatch(ctx, &v1.PublishBatchRequest{RoundUid: uid, Worker: *worker, Pairs: pairs})
 	if published.GetUnchecked() {
-		return "", errors.New("the round has the counts of an earlier run; choose a new name with -round")
+		return "", errors.New("the round may have the counts of an earlier run; choose a new name with -round")
 	}
 	return uid, err
 }

@@ -78,7 +78,7 @@ class Worker:
         round = self.client.start_round(f"{self.run}/step-{step}", self.spec)
         reached = sum(distance == step for distance in distances.values())
         notes = {f"input/{self.name}": self.fingerprint, f"reached/{self.source}/{self.name}": reached}
-        self.client.publish(round, self.name, [*distances.items(), *notes.items()], compare=True)
+        self.client.publish(round, self.name, [*distances.items(), *notes.items()])
         return round
 
     def resume(self) -> tuple[int, Round, dict[int, int]]:

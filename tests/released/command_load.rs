@@ -66,6 +66,11 @@ impl CommandLoad {
         Ok(Self { commands, _mirror: mirror })
     }
 
+    /// The released command line at the released mirror, which copies the rounds `kept-*`.
+    pub(crate) fn at_mirror(&self) -> &Control {
+        &self.commands.at_mirror
+    }
+
     /// Checks that a node serves every acknowledged round, and the last acknowledged list. The load must be paused.
     pub(crate) async fn has_lost_nothing(&self, node: &Client) -> Result<()> {
         let [rounds, lists] = [&self.commands.rounds, &self.commands.lists].map(|count| count.load(Ordering::Relaxed));
@@ -84,7 +89,8 @@ impl Commands {
     async fn publish_round(&self, number: u64) -> Result<u64> {
         let (id, value) = (format!("kept-{number}"), number.to_string());
         let start = ["round", "start", &id, "--workers=1", "--max-pairs=1", "--max-value-bytes=8"];
-        self.at_nodes.run(&start).await?.succeeded()?;
+        // Every other round has no flags.
+        self.at_nodes.run(if number.is_multiple_of(2) { &start } else { &start[..4] }).await?.succeeded()?;
         let publish = ["round", "publish", &id, "--worker=w0", "--from=-"];
         self.at_nodes.run_with_input(&publish, &format!("number\t{value}\n")).await?.succeeded()?;
         self.at_nodes.run(&["round", "wait", &id]).await?.succeeded()?;

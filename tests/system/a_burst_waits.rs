@@ -1,16 +1,21 @@
-//! A start that meets a limit waits while other rounds are finishing, and is refused at once if they were abandoned.
+//! A start that meets a limit waits in line while other rounds are finishing, and is refused at once if they were abandoned.
 
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::try_join_all;
-use silhouette_client::{Client, Error, Refusal, RoundSpec};
+use silhouette_client::{ClientBuilder, Error, Refusal, RoundSpec};
 use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
+    rounds::whole_reservation,
     waiting::{TIME_LIMIT, eventually},
+    wire,
 };
+use silhouette_proto::v1;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tonic_types::StatusExt as _;
 
 const WORKERS: u32 = 3;
 const UNHEALTHY: i32 = 5;
@@ -23,14 +28,14 @@ fn with_places(places: u64) -> Configuration {
     Configuration::short_times().number("rounds.max_open_rounds", places)
 }
 
-/// Begins twelve rounds at once, each started by its own workers, and waits until all are Ready.
-async fn burst(client: &Client, spec: &RoundSpec) -> Result<()> {
+/// Begins this many rounds at once, each started by its own workers, and waits until all are Ready.
+async fn burst(client: impl Fn() -> ClientBuilder, rounds: u32, spec: &RoundSpec) -> Result<()> {
     let work = async |(round, worker): (u32, u32)| {
-        let (id, name) = (format!("team/round-{round}"), format!("w{worker}"));
+        let (client, id, name) = (client().build()?, format!("team/round-{round}"), format!("w{worker}"));
         let uid = client.start_and_publish(id, spec, name.clone(), [(name, "1")]).await?.round;
         client.wait(uid).await
     };
-    try_join_all((0..12).flat_map(|round| (0..WORKERS).map(move |worker| (round, worker))).map(work)).await?;
+    try_join_all((0..rounds).flat_map(|round| (0..WORKERS).map(move |worker| (round, worker))).map(work)).await?;
     Ok(())
 }
 
@@ -47,15 +52,15 @@ async fn refusal_of(cluster: &Cluster, spec: &RoundSpec) -> Result<Refusal> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_burst_passes_through_a_few_places() -> Result<()> {
     let cluster = Cluster::of(3, with_places(3)).await?;
-    burst(&cluster.client_builder().timeout(TIME_LIMIT).build()?, &small()).await?;
+    burst(|| cluster.client_builder().timeout(TIME_LIMIT), 12, &small()).await?;
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_burst_without_bounds_passes_through_the_memory_of_a_default_pod() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", 1_433 << 20)).await?;
-    burst(&cluster.client_builder().timeout(TIME_LIMIT).build()?, &RoundSpec::for_workers(WORKERS)).await?;
+async fn a_burst_of_150_rounds_without_flags_passes_through_the_memory_of_a_default_pod() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::default_pod()).await?;
+    burst(|| cluster.client_builder(), 150, &RoundSpec::for_workers(WORKERS)).await?;
 
     // A round that can never fit does not wait, although another one is under way.
     cluster.client()?.start_and_publish("moving", &small(), "w0", [("key", "1")]).await?;
@@ -66,11 +71,69 @@ async fn a_burst_without_bounds_passes_through_the_memory_of_a_default_pod() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_stream_of_small_rounds_does_not_starve_a_large_one() -> Result<()> {
+    const BUDGET_BYTES: u64 = 700 << 20;
+    let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", BUDGET_BYTES)).await?;
+    let (client, wire) = (cluster.client()?, cluster.node(0).wire()?);
+    let small = v1::RoundSpec { max_pairs: Some(100_000), ..wire::spec(1) };
+    let first = wire.start("small-0", small.clone()).await?;
+    // A small round ends only once its successor has started or was refused, so only the line can ever make room.
+    let stream = async {
+        let mut open = Some(first.clone());
+        for number in 1..1_000 {
+            let next = wire.start(&format!("small-{number}"), small.clone()).await.ok();
+            if let Some(round) = std::mem::replace(&mut open, next) {
+                client.delete_round(round.round_uid.parse()?).await?;
+            }
+        }
+        anyhow::Ok(())
+    };
+    let spec = whole_reservation(1);
+    let large = tokio::select! {
+        started = tokio::time::timeout(TIME_LIMIT, client.start_round("large", &spec)) => {
+            started.context("the large round still waits")??
+        }
+        ended = stream => bail!("the small rounds have ended first: {ended:?}"),
+    };
+    ensure!(2 * first.reserved_bytes <= BUDGET_BYTES && first.reserved_bytes + large.reserved_bytes > BUDGET_BYTES);
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn more_waiting_workers_than_a_node_takes_calls_do_not_shut_out_the_publication_that_makes_room() -> Result<()> {
+    const CALLS: u32 = 8;
+    const WAITING: u32 = 4 * CALLS;
+    let limits = with_places(1).number("limits.calls", CALLS.into()).number("limits.publications", CALLS.into());
+    let cluster = Cluster::of(1, limits).await?;
+    let (client, spec) = (cluster.client()?, RoundSpec::for_workers(WAITING));
+    let moving = client.start_and_publish("moving", &RoundSpec::for_workers(2), "w0", [("a", "1")]).await?.round;
+    let work = async |worker: u32| {
+        let (client, name) = (cluster.client()?, format!("w{worker}"));
+        Ok(client.start_and_publish("waiting", &spec, name.clone(), [(name, "1")]).await?.round)
+    };
+    let making_room = async {
+        eventually("the workers wait", async || {
+            let labels = [r#"grpc_code="ResourceExhausted""#];
+            let refusals = cluster.node(0).metric_with("grpc_server_handled_total", &labels).await?;
+            ensure!(refusals >= WAITING.into(), "{refusals} calls were refused");
+            Ok(())
+        })
+        .await?;
+        anyhow::Ok(client.publish(moving, "w1", [("b", "2")]).await?)
+    };
+    let (uids, _) = tokio::try_join!(try_join_all((0..WAITING).map(work)), making_room)?;
+    client.wait(uids[0]).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_burst_passes_through_a_teams_share() -> Result<()> {
     let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
     let arguments = ["--worker", "w{any}", "--rounds", "team/*", "--open-rounds", "2"];
     let token = certificates.token(&cluster.control(), "team", &arguments).await?;
-    burst(&certificates.client(cluster.endpoints()).token_file(token).timeout(TIME_LIMIT).build()?, &small()).await?;
+    burst(|| certificates.client(cluster.endpoints()).token_file(&token).timeout(TIME_LIMIT), 12, &small()).await?;
     cluster.passed();
     Ok(())
 }
@@ -98,19 +161,20 @@ async fn a_start_waits_at_the_limit_on_all_rounds_while_rounds_are_deleted_or_ex
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refusal_takes_no_log_entry_and_the_command_line_says_why_it_waits() -> Result<()> {
     let cluster = Cluster::of(1, with_places(1)).await?;
-    cluster.client()?.start_and_publish("moving", &small(), "w0", [("key", "1")]).await?;
+    let moving = cluster.client()?.start_and_publish("moving", &small(), "w0", [("key", "1")]).await?.round;
     let wire = cluster.node(0).wire()?;
     let before = wire.status().await?.last_index;
-    let refusal = refusal_of(&cluster, &small()).await?;
-    refusal.retry_after().context("the refusal has no delay")?;
+    let refusal = wire.start("refused", wire::spec(1)).await.err().context("the round has started")?;
+    refusal.get_details_retry_info().context("the refusal has no delay")?;
     assert_eq!(wire.status().await?.last_index, before);
 
     // `Control::run` would leave out the notice.
-    let late = cluster.control().spawn(&["round", "start", "late", "--workers", "1", "--timeout", "3s"])?;
-    let output = late.wait_with_output().await?;
-    let printed = String::from_utf8(output.stderr)?;
-    ensure!(output.status.code() == Some(1) && printed.ends_with("[TOO_MANY_OPEN_ROUNDS]\n"), "{printed}");
-    ensure!(printed.starts_with("still waiting for "), "{printed}");
+    let mut late = cluster.control().spawn(&["round", "start", "late", "--workers", "1"])?;
+    let mut printed = BufReader::new(late.stderr.take().context("its standard error is a pipe")?).lines();
+    let notice = printed.next_line().await?.context("it has printed nothing")?;
+    ensure!(notice.starts_with("still waiting for ") && notice.contains("rounds"), "{notice}");
+    cluster.client()?.delete_round(moving).await?;
+    ensure!(late.wait().await?.success(), "{:?}", printed.next_line().await);
     cluster.passed();
     Ok(())
 }

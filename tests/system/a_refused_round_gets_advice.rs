@@ -6,7 +6,7 @@ use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
-    rounds::check_answers,
+    rounds::{check_answers, whole_reservation},
     waiting::eventually,
     wire::{refused, spec},
 };
@@ -89,7 +89,7 @@ async fn the_suggested_bound_is_the_largest_power_of_two_that_is_admitted() -> R
     ensure!(message.contains("for 4000000 pairs") && message.contains(" GiB of memory"), "{message}");
 
     control.run(&["cluster", "limits", "max_pairs=131072"]).await?.succeeded()?;
-    client.start_round("first", &default).await?;
+    client.start_round("first", &default.clone().max_pairs(131_072)).await?;
     let message = follow_advice(&client, "lowered", &default).await?;
     ensure!(message.contains("for 131072 pairs") && message.contains("delete rounds"), "{message}");
     cluster.passed();
@@ -100,7 +100,7 @@ async fn the_suggested_bound_is_the_largest_power_of_two_that_is_admitted() -> R
 async fn a_refusal_keeps_its_details_and_points_to_a_list_of_reservations() -> Result<()> {
     let cluster = Cluster::of(3, pod_of(1_024)).await?;
     let (client, control) = (cluster.client()?, cluster.control());
-    let bytes = client.start_round("first", &RoundSpec::for_workers(1)).await?.reserved_bytes;
+    let bytes = client.start_round("first", &whole_reservation(1)).await?.reserved_bytes;
 
     let follower = cluster.node(cluster.follower().await?).wire()?;
     let refusal = eventually("the first round counts as abandoned, so that the refusal is final", async || {
@@ -154,7 +154,7 @@ async fn a_team_gets_a_bound_that_fits_its_share_and_the_cluster_and_learns_no_o
     ensure!(message.contains("whole share of 400.0 MiB") && !message.contains("delete"), "{message}");
 
     // Now the cluster has less left than the share.
-    cluster.client()?.start_round("team-b/secret", &default).await?;
+    cluster.client()?.start_round("team-b/secret", &whole_reservation(1)).await?;
     let message = follow_advice(&team, "team-a/2", &default).await?;
     ensure!(message.contains("team-a/*") && !message.contains("team-b"), "{message}");
     let refusal = lack_of_memory(team.start_round("team-a/3", &default).await)?;

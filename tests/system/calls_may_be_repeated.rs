@@ -259,9 +259,9 @@ async fn repeating_a_publication_succeeds_and_changing_it_is_refused() -> Result
     assert!(published.already);
     let leader = cluster.node(cluster.leader().await?).wire()?;
     leader.destroyed_by(&uid, &live_members(&cluster).await?).await?;
-    // Once they are destroyed, there is nothing left to compare with.
+    // Once they are destroyed, their receipt is compared.
     let published = client.publish(uid.parse()?, "w0", pairs).await?;
-    assert!(published.already && published.unchecked);
+    assert!(published.already);
     assert!(leader.publish(&uid, "w0", all).await?);
     assert_refusal(&refused(leader.publish(&uid, "w2", Vec::new()).await)?, "ROUND_CLOSED", Code::FailedPrecondition);
     cluster.passed();

@@ -23,7 +23,9 @@ async fn a_history_of_calls_is_linearizable() -> Result<()> {
 async fn run(seed: u64) -> Result<()> {
     let size = if seed.is_multiple_of(5) { 5 } else { 3 };
     let episodes = Episode::draw(EPISODES, seed);
-    let mut cluster = Cluster::with_links_and_syncs(size, Configuration::quick_elections()).await?;
+    // The model knows no lack of memory, so every round must have room to grow. None uses what it reserves.
+    let configuration = Configuration::quick_elections().number("memory.budget_bytes", 64 << 30);
+    let mut cluster = Cluster::with_links_and_syncs(size, configuration).await?;
     let history = History::record(&mut cluster, &episodes, seed).await?;
     let answers = history.events.len();
     if let Some(violation) = spawn_blocking(move || history.violation()).await? {

@@ -195,7 +195,7 @@ impl Opened {
         for worker in 0..4 {
             let own: Pairs = pairs.iter().skip(worker).step_by(4).cloned().collect();
             let published = client.publish(uid, format!("w{worker}"), own).await?;
-            assert_eq!((published.already, published.unchecked), (worker < 2, false), "worker {worker}");
+            assert_eq!(published.already, worker < 2, "worker {worker}");
         }
         self.has_values("open/half", &pairs).await
     }
@@ -416,7 +416,7 @@ async fn the_rounds_and_graph_runs_of_format_4_open_and_continue() -> Result<()>
     let half = client.get_round("open/half").await?.uid;
     for (worker, numbers) in [("w0", 0..2_000), ("w1", 2_000..2_100), ("w2", 2_100..2_200)] {
         let published = client.publish(half, worker, text_pairs("vertex-", numbers, |k| k + 1)).await?;
-        assert_eq!((published.already, published.unchecked), (worker != "w2", false), "{worker}");
+        assert_eq!(published.already, worker != "w2", "{worker}");
     }
     opened.has_values("open/half", &text_pairs("vertex-", 0..2_200, |k| k + 1)).await?;
 

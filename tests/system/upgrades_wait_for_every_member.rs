@@ -76,12 +76,16 @@ async fn writes_wait_for_a_member_that_is_down_and_reads_do_not() -> Result<()> 
     is_everywhere(&opened.cluster, MINIMUM_VERSION).await?;
     looked_up_without_tags(&opened.cluster).await?;
     control.healthy_status().await?;
+    // The latest version comes only after `upgrade.delay`, unless an administrator skips that.
+    is_everywhere(&opened.cluster, MINIMUM_VERSION).await?;
+    control.run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
+    is_everywhere(&opened.cluster, LATEST_VERSION).await?;
     let again = control.run(&["cluster", "upgrade", "--yes"]).await?;
     ensure!(again.code == 0 && again.stdout.ends_with("unchanged\n"), "{again:?}");
 
     // A member that joins later gets the version from a snapshot or from the log.
     opened.cluster.replace(AWAY).await?;
-    is_everywhere(&opened.cluster, MINIMUM_VERSION).await?;
+    is_everywhere(&opened.cluster, LATEST_VERSION).await?;
     opened.has_values("ready/small", &text_pairs("vertex-", 0..1_000, |k| k * k % 97)).await?;
     opened.passed().await
 }

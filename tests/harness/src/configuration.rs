@@ -48,6 +48,11 @@ impl Configuration {
         Self::short_times().number("raft.election_ticks", QUICK_ELECTION_TICKS.into())
     }
 
+    /// Short times, and the memory budget of a pod with default resources.
+    pub fn default_pod() -> Self {
+        Self::short_times().number("memory.budget_bytes", 1_434 << 20)
+    }
+
     /// Sets a duration by its path, such as `raft.tick`.
     #[must_use]
     pub fn time(self, path: &str, duration: Duration) -> Self {

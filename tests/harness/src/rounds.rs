@@ -1,5 +1,7 @@
 //! Publishes small rounds, waits for their phases, and checks their answers.
 
+use std::ops::Range;
+
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Mode, RoundSpec, RoundUid};
 use silhouette_proto::v1;
@@ -8,6 +10,19 @@ use super::{cluster::Cluster, waiting::eventually, wire::Wire};
 
 /// Keys and their values.
 pub type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
+
+/// The most pairs with which a round without flags neither grows nor gets a fitted layout.
+pub const SMALL_ROUND_PAIRS: usize = 1 << 14;
+
+/// A round that takes at its start what a round without flags may grow to: about 600 MiB.
+pub fn whole_reservation(workers: u32) -> RoundSpec {
+    RoundSpec::for_workers(workers).max_pairs(1 << 20)
+}
+
+/// Pairs whose keys are these numbers, and whose values are their last digits.
+pub fn numbered_pairs(numbers: Range<usize>) -> Pairs {
+    numbers.map(|number| (number.to_string().into(), (number % 10).to_string().into())).collect()
+}
 
 /// This many random bytes.
 pub fn random_bytes(random: &mut fastrand::Rng, length: usize) -> Vec<u8> {

@@ -1,14 +1,23 @@
 //! A relay that records what a server sees of lookups.
 
-use std::{mem, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    sync::Arc,
+};
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use prost::Message as _;
 use silhouette_harness::{node::Node, waiting::eventually};
+use silhouette_proto::v1::QueryRequest;
 use tokio::sync::oneshot;
 
 use super::relay::{Interference, Relay};
+
+/// What gRPC puts before each message.
+const FRAME_HEADER_BYTES: usize = 5;
 
 /// A call of the service `Retrieval`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -87,6 +96,39 @@ impl RecordingRelay {
     /// Answers no further call, and no health check.
     pub fn fall_silent(&self) {
         self.state.lock().is_silent = true;
+    }
+}
+
+/// The distinct requests that a server has seen.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Seen {
+    /// How many queries it got of each size.
+    pub queries: BTreeMap<usize, usize>,
+    /// The other calls, with their methods.
+    pub others: BTreeSet<(String, Bytes)>,
+}
+
+impl Seen {
+    /// Takes the calls that the relay has recorded.
+    pub fn at(relay: &RecordingRelay) -> Result<Self> {
+        let (mut seen, mut queries) = (Self::default(), BTreeSet::new());
+        for Call { method, request } in relay.take_calls() {
+            if method == "Query" {
+                let QueryRequest { query, further_queries, .. } =
+                    QueryRequest::decode(request.slice(FRAME_HEADER_BYTES..))?;
+                queries.extend(further_queries.into_iter().chain([query]));
+            } else {
+                seen.others.insert((method, request));
+            }
+        }
+        for query in queries {
+            *seen.queries.entry(query.len()).or_default() += 1;
+        }
+        Ok(seen)
+    }
+
+    pub fn query_count(&self) -> usize {
+        self.queries.values().sum()
     }
 }
 

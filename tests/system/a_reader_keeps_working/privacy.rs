@@ -3,23 +3,16 @@
 //! On a busy machine, a client may repeat a call or split its queries differently. So these tests compare what neither changes: the
 //! distinct requests. The client's own tests compare every call and its time, in a simulated network.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use anyhow::{Result, bail, ensure};
-use bytes::Bytes;
-use prost::Message as _;
 use serde_json::json;
 use silhouette_client::lists::Verdict;
 use silhouette_harness::{Agent, agent, probe};
-use silhouette_proto::v1::QueryRequest;
-use silhouette_tests::system::recording::{Call, RecordingRelay};
+use silhouette_tests::system::recording::{RecordingRelay, Seen};
 
 use super::{ENTRIES, Provider, SERIES, client_of, hash};
 
 /// How many checks an experiment makes with each key, so that a leak shows even if it occurs only now and then.
 const CHECKS: usize = 60;
-/// What gRPC puts before each message.
-const FRAME_HEADER_BYTES: usize = 5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Key {
@@ -39,38 +32,6 @@ impl Key {
             Self::NotHexadecimal => "correct horse battery staple".to_owned(),
             Self::TooShort => "123456".to_owned(),
         }
-    }
-}
-
-/// The distinct requests that a server has seen.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Seen {
-    /// How many queries it got of each size.
-    queries: BTreeMap<usize, usize>,
-    /// The other calls, with their methods.
-    others: BTreeSet<(String, Bytes)>,
-}
-
-impl Seen {
-    fn at(relay: &RecordingRelay) -> Result<Self> {
-        let (mut seen, mut queries) = (Self::default(), BTreeSet::new());
-        for Call { method, request } in relay.take_calls() {
-            if method == "Query" {
-                let QueryRequest { query, further_queries, .. } =
-                    QueryRequest::decode(request.slice(FRAME_HEADER_BYTES..))?;
-                queries.extend(further_queries.into_iter().chain([query]));
-            } else {
-                seen.others.insert((method, request));
-            }
-        }
-        for query in queries {
-            *seen.queries.entry(query.len()).or_default() += 1;
-        }
-        Ok(seen)
-    }
-
-    fn query_count(&self) -> usize {
-        self.queries.values().sum()
     }
 }
 

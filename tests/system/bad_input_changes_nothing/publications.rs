@@ -14,7 +14,7 @@ use super::{RoundSummary, assert_refusal, unchanged};
 
 /// Longest key, and longest value of a round with default limits.
 const LONGEST_KEY: usize = 1_024;
-const LONGEST_VALUE: usize = 64;
+const LONGEST_VALUE: usize = 1_024;
 
 /// Error metadata for an invalid pair.
 const PAIR_METADATA: [&str; 4] = ["bytes", "limit", "pair", "sequence"];

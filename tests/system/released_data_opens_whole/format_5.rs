@@ -120,7 +120,7 @@ impl Opened {
         let half = client.get_round("open/half").await?.uid;
         for (worker, numbers) in [("w0", 0..100), ("w1", 100..200), ("w2", 200..300)] {
             let published = client.publish(half, worker, text_pairs("vertex-", numbers, |k| k + 1)).await?;
-            assert_eq!((published.already, published.unchecked), (worker != "w2", false), "{worker}");
+            assert_eq!(published.already, worker != "w2", "{worker}");
         }
         self.has_values("open/half", &text_pairs("vertex-", 0..300, |k| k + 1)).await?;
 

@@ -7,7 +7,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::Value;
 use silhouette_client::{Phase, ValueType};
 use silhouette_harness::{configuration::Configuration, needs, rounds::Pairs, waiting::eventually};
-use silhouette_proto::v1;
+use silhouette_proto::{LATEST_VERSION, v1};
 
 use super::{Opened, UNPACKER, text_pairs};
 
@@ -55,15 +55,17 @@ async fn completes_half(opened: &Opened, id: &str) -> Result<()> {
     for worker in 0..2 {
         let own: Pairs = pairs.iter().skip(worker).step_by(2).cloned().collect();
         let published = client.publish(uid, format!("w{worker}"), own).await?;
-        assert_eq!((published.already, published.unchecked), (worker == 0, false), "worker {worker}");
+        assert_eq!(published.already, worker == 0, "worker {worker}");
     }
     opened.has_values(id, &pairs).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rounds_with_default_flags_open_and_continue() -> Result<()> {
+async fn rounds_with_default_flags_open_and_continue_at_the_latest_version() -> Result<()> {
     needs!(UNPACKER);
     let opened = Opened::from_archive(ARCHIVE).await?;
+    opened.cluster.control().run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
+    opened.cluster.reaches_version(LATEST_VERSION).await?;
     opened.has_the_listed_rounds().await?;
     // Only one node had the files of two of these rounds.
     has_the_listed_values(&opened, 8).await?;

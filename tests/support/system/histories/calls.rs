@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use prost::Message as _;
 use silhouette_client::{Client, Mode, Reason};
-use silhouette_harness::wire::{self, Wire};
+use silhouette_harness::{
+    rounds::SMALL_ROUND_PAIRS,
+    wire::{self, Wire},
+};
 use silhouette_proto::{
     PlainPairs, chunks_digest,
     v1::{self, publish_values_response::Event as StreamEvent},
@@ -73,6 +76,8 @@ pub(super) struct Target {
     pub(super) wire: Wire,
     pub(super) id: String,
     pub(super) uid: String,
+    /// Whether the first worker publishes so many further pairs that a round without flags grows.
+    pub(super) is_large: bool,
 }
 
 /// A request with its arguments, of which it uses those that it needs.
@@ -137,13 +142,19 @@ impl Call {
     fn start_request(self, round_id: String) -> v1::StartRoundRequest {
         let names = v1::WorkerNames { names: WORKERS.map(str::to_owned).into() };
         let (expected, Spec { max_pairs, plain }) = (Some(v1::round_spec::Expected::Workers(names)), self.spec);
-        let spec = v1::RoundSpec { expected, max_pairs: Some(max_pairs), plain, ..v1::RoundSpec::default() };
+        let spec = v1::RoundSpec { expected, max_pairs, plain, ..v1::RoundSpec::default() };
         v1::StartRoundRequest { round_id, spec: Some(spec), ..Default::default() }
+    }
+
+    fn pairs(self, target: &Target) -> Vec<v1::Pair> {
+        let further = if target.is_large && self.worker == 0 { SMALL_ROUND_PAIRS as u16 } else { 0 };
+        let further = (0..further).map(|number| wire::pair(number.to_be_bytes(), []));
+        further.chain([wire::pair(WORKERS[self.worker], [self.value])]).collect()
     }
 
     async fn start_and_publish(self, mut target: Target) -> Result<Success, Failure> {
         let worker = WORKERS[self.worker];
-        let chunk = v1::PublishChunk { sequence: 0, pairs: vec![wire::pair(worker, [self.value])] }.encode_to_vec();
+        let chunk = v1::PublishChunk { sequence: 0, pairs: self.pairs(&target) }.encode_to_vec();
         let encoded = Some(v1::EncodedBatch {
             round: Some(v1::encoded_batch::Round::Start(self.start_request(target.id))),
             upload_id: fastrand::u128(..).to_le_bytes().to_vec().into(),
@@ -159,7 +170,7 @@ impl Call {
 
     async fn publish(self, mut target: Target) -> Result<Answer, Failure> {
         let worker = WORKERS[self.worker];
-        let pairs = vec![wire::pair(worker, [self.value])];
+        let pairs = self.pairs(&target);
         let published = if self.request == Request::PublishBatch {
             let request = v1::PublishBatchRequest {
                 round_uid: target.uid,
@@ -202,7 +213,7 @@ async fn wait_and_download(mut target: Target) -> Result<Vec<View>, Failure> {
     };
     let mut views = vec![View::Download { uid, spec, published }];
     if spec.plain {
-        // Two pairs fit into the first part.
+        // All pairs fit into the first part.
         let pairs = PlainPairs::from_bytes(first.part.into()).map_err(|_| Failure::Final(None))?;
         views.push(View::Values(WORKERS.map(|worker| pairs.vartime_get(worker.as_bytes()).map(|value| value[0]))));
     }
@@ -227,7 +238,7 @@ fn view_of(round: v1::Round) -> Option<View> {
     };
     let uid = u128::from_str_radix(&round.round_uid, 16).ok()?;
     let v1::RoundSpec { max_pairs, plain, .. } = round.spec?;
-    Some(View::Round { uid, spec: Spec { max_pairs: max_pairs?, plain }, phase, published: round.workers_published })
+    Some(View::Round { uid, spec: Spec { max_pairs, plain }, phase, published: round.workers_published })
 }
 
 fn of_read(outcome: Result<Success, Failure>) -> Vec<Operation> {
@@ -272,7 +283,7 @@ fn of_start_and_publication(start: Change, publish: Change, outcome: Result<Succ
 mod tests {
     use super::{super::model::is_linearizable, *};
 
-    const SPEC: Spec = Spec { max_pairs: 2, plain: true };
+    const SPEC: Spec = Spec { max_pairs: Some(2), plain: true };
 
     /// Whether the first call of a step on a new round can have this outcome, if a read then shows this many
     /// publications, or no round.

@@ -116,9 +116,14 @@ impl Clients {
     }
 }
 
-/// Every other round is plain.
+/// Every other round is plain, and half of each kind have no bound.
 fn usual_spec(round: usize) -> Spec {
-    Spec { max_pairs: 2, plain: round % 2 == 1 }
+    Spec { max_pairs: (round % 4 < 2).then_some(2), plain: round % 2 == 1 }
+}
+
+/// Whether a round without a bound outgrows its start. Few do, since their publications and encodings are slow.
+fn is_large(round: usize) -> bool {
+    round % 8 == 2
 }
 
 impl Shared {
@@ -146,7 +151,7 @@ impl Shared {
         let (shared, mut spec) = (Arc::clone(self), usual_spec(round));
         // One start in five differs, in one option or the other.
         match self.random.lock().u8(..10) {
-            0 => spec.max_pairs += 1,
+            0 => spec.max_pairs = Some(if is_large(round) { 20_000 } else { 3 }),
             1 => spec.plain = !spec.plain,
             _ => {}
         }
@@ -159,7 +164,13 @@ impl Shared {
         let uid = self.uids.lock()[round].clone();
         let call = self.draw_call(request, spec, uid.is_some());
         let (endpoint, wire) = self.nodes[node].clone();
-        let target = Target { endpoint, wire, id: format!("round-{round}"), uid: uid.unwrap_or_default() };
+        let target = Target {
+            endpoint,
+            wire,
+            id: format!("round-{round}"),
+            uid: uid.unwrap_or_default(),
+            is_large: is_large(round),
+        };
         let begun = self.begun.elapsed();
         let operations = Box::pin(call.make(target)).await;
         let (ended, mut seen) = (self.begun.elapsed(), None);

@@ -22,7 +22,7 @@ pub(super) enum Phase {
 /// The options in which the starts of a round differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub(super) struct Spec {
-    pub(super) max_pairs: u64,
+    pub(super) max_pairs: Option<u64>,
     pub(super) plain: bool,
 }
 
@@ -40,7 +40,7 @@ pub(super) enum Answer {
     Done,
     /// The worker had published this value before.
     Already,
-    /// The worker had published before, and the pairs are destroyed.
+    /// The node has not compared the pairs. That is never right, since these rounds keep receipts.
     Unchecked,
     Refused(Reason),
 }
@@ -163,9 +163,6 @@ impl Round {
     fn allows(&mut self, operation: Operation) -> bool {
         let is_live = self.life == Life::Live;
         match operation {
-            Operation::Answered(Change::Publish { worker, .. }, Answer::Unchecked) => {
-                is_live && self.values[worker].is_some() && self.reach(Phase::Ready)
-            }
             // Another upload of the same worker has come between.
             Operation::Answered(
                 Change::Publish { worker, .. },
@@ -264,7 +261,7 @@ mod tests {
         *,
     };
 
-    const SPEC: Spec = Spec { max_pairs: 2, plain: false };
+    const SPEC: Spec = Spec { max_pairs: Some(2), plain: false };
     const START: Operation = Answered(Change::Start(SPEC), Answer::Done);
     const PUBLISH: Change = Change::Publish { worker: 0, value: 7 };
 

@@ -27,7 +27,7 @@ impl Stage {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moment {
     stage: Stage,
-    /// For [`Stage::Publish`], the percentage of all bytes that must be durable.
+    /// For [`Stage::Publish`], the percentage of the publications that must be durable.
     percent: u64,
     after: Duration,
 }

@@ -1,4 +1,4 @@
-//! Two rounds at once, and sixteen workers that publish to both.
+//! Two rounds at once, one with a bound and one without flags, and sixteen workers that publish to both.
 
 use std::sync::{
     Arc,
@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use silhouette_client::{Client, Mode, Phase, RoundSpec, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
-    rounds::{Pairs, check_answers, random_pairs},
+    rounds::{Pairs, SMALL_ROUND_PAIRS, check_answers, random_pairs},
     waiting::TIME_LIMIT,
 };
 use tokio::task::JoinHandle;
@@ -18,6 +18,9 @@ use tokio::task::JoinHandle;
 const ROUNDS: usize = 2;
 const WORKERS: u32 = 16;
 const PAIRS_PER_WORKER: usize = 40;
+/// In this wave of each schedule, the round without flags outgrows its start after two thirds of its pairs.
+const GROWING_WAVE: u64 = 1;
+const GROWING_PAIRS_PER_WORKER: usize = 3 * SMALL_ROUND_PAIRS / 2 / WORKERS as usize;
 /// Room for more pairs than there are: encoding takes longer, and more faults fall into it.
 const MAX_PAIRS: u64 = 4_000;
 /// Pairs of each round that are also looked up by private queries.
@@ -43,7 +46,7 @@ impl Published {
 /// How far a wave has come.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct View {
-    /// Percentage of all bytes of pairs that are durable.
+    /// Percentage of its bytes that the average publication has made durable.
     pub(crate) durable_percent: u64,
     /// Publications that are not yet acknowledged.
     pub(crate) publications_left: u64,
@@ -78,10 +81,14 @@ impl Wave {
             Progress { publications: (0..publications).map(|_| Default::default()).collect(), ..Default::default() };
         let mut wave = Self { progress: Arc::new(progress), rounds: Vec::new(), tasks: Vec::new() };
         for round in 0..ROUNDS {
-            let spec = RoundSpec::for_workers(WORKERS).max_pairs(MAX_PAIRS);
+            let (spec, pairs_per_worker) = match (round, number) {
+                (0, _) => (RoundSpec::for_workers(WORKERS).max_pairs(MAX_PAIRS), PAIRS_PER_WORKER),
+                (_, GROWING_WAVE) => (RoundSpec::for_workers(WORKERS), GROWING_PAIRS_PER_WORKER),
+                _ => (RoundSpec::for_workers(WORKERS), PAIRS_PER_WORKER),
+            };
             let uid = client.start_round(&format!("wave-{number}/{round}"), &spec).await?.uid;
-            let pairs = random_pairs(random, WORKERS as usize * PAIRS_PER_WORKER);
-            for (worker, part) in pairs.chunks(PAIRS_PER_WORKER).enumerate() {
+            let pairs = random_pairs(random, WORKERS as usize * pairs_per_worker);
+            for (worker, part) in pairs.chunks(pairs_per_worker).enumerate() {
                 let publication = round * WORKERS as usize + worker;
                 wave.publish(client.clone(), uid, worker, part.to_vec(), publication);
             }
@@ -120,7 +127,7 @@ impl Wave {
     /// How far it has come.
     pub(crate) fn view(&self) -> View {
         let publications = self.progress.publications.len() as u64;
-        // Publications are equally large, so their percentages can be averaged. One that has not begun counts as 0.
+        // All publications count the same, whatever their size. One that has not begun counts as 0.
         let percents = self
             .progress
             .publications

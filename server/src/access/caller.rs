@@ -274,7 +274,7 @@ impl Caller {
         self.grants_for(id).map(|grant| check_memory(grant, state, id, || bytes)).reduce(Result::or).unwrap_or(Ok(()))
     }
 
-    fn grants_for(&self, id: &RoundId) -> impl Iterator<Item = &GrantWithShare> {
+    fn grants_for(&self, id: &RoundId) -> impl Iterator<Item = &Grant> {
         self.grants().iter().filter(|grant| grant.rights.cover_round(id.as_str()))
     }
 }

@@ -2,13 +2,7 @@
 
 use zeroize::Zeroizing;
 
-use crate::{
-    Encoding,
-    blocks::LANES,
-    digest::Digest,
-    probe::Expansions,
-    simd::{Instructions, lines::LINE_BYTES},
-};
+use crate::{Encoding, blocks::LANES, digest::Digest, probe::Expansions, simd::Instructions};
 
 /// Number of keys that are sorted by band and looked up together.
 const TOGETHER: usize = 1 << 13;
@@ -36,7 +30,7 @@ impl Encoding {
         let row_bytes = shape.row_bytes() as usize;
         let band_bytes = shape.band_width() as usize * row_bytes;
         let mut expansions = Expansions::new(parameters, &(0..row_bytes), instructions);
-        let mut sum = Zeroizing::new(vec![0; row_bytes]);
+        let (masks, mut sum) = (group_masks(row_bytes), Zeroizing::new(vec![0; row_bytes]));
         let mut digests = Zeroizing::new(vec![Digest::default(); keys.len().min(TOGETHER)]);
         let mut order = Zeroizing::new(Vec::with_capacity(digests.len()));
         let mut found = vec![None; digests.len()];
@@ -59,7 +53,7 @@ impl Encoding {
                     let (coefficients, mask) = expansions.get(lane);
                     let (row, key) = row_and_key(*place);
                     let band = &self.cells()[row * row_bytes..][..band_bytes];
-                    add_selected(instructions, band, coefficients, &mut sum);
+                    add_selected(instructions, band, coefficients, &masks, &mut sum);
                     found[key] = shape.rows().open(&mut sum, mask).map(<[u8]>::to_vec);
                 }
             }
@@ -74,18 +68,43 @@ const fn row_and_key(place: u64) -> (usize, usize) {
     ((place / TOGETHER as u64) as usize, (place % TOGETHER as u64) as usize)
 }
 
-/// Size of a row with a value of eight bytes, such as a number, which is what most rounds publish.
-const NUMBER_ROW_BYTES: usize = 16;
+/// Number of short rows that are added at once, as one group.
+const GROUP_ROWS: usize = 4;
 
-/// Number of such rows that are added at once.
-const ROWS_AT_ONCE: usize = LINE_BYTES / NUMBER_ROW_BYTES;
+/// Number of groups whose bits share a word.
+const GROUPS_PER_WORD: usize = 64 / GROUP_ROWS;
 
-/// Sets `sum` to the sum modulo 256 of the rows of `band` whose bit is set.
-fn add_selected(instructions: Instructions, band: &[u8], bits: &[u64], sum: &mut [u8]) {
+/// Returns the bytes that are read to add a group of such rows: whole vectors of 32 bytes, whose sum stays in registers. `None` if
+/// the rows are too long for that.
+const fn group_width(row_bytes: usize) -> Option<usize> {
+    match GROUP_ROWS * row_bytes {
+        0..=64 => Some(64),
+        65..=96 => Some(96),
+        97..=128 => Some(128),
+        129..=192 => Some(192),
+        193..=320 => Some(320),
+        _ => None,
+    }
+}
+
+/// Returns, for each combination of four bits, the mask that selects these rows of a group. Long rows need none.
+fn group_masks(row_bytes: usize) -> Vec<u8> {
+    let Some(width) = group_width(row_bytes) else { return Vec::new() };
+    let mut masks = vec![0; width << GROUP_ROWS];
+    for (bits, mask) in masks.chunks_exact_mut(width).enumerate() {
+        for (row, mask) in mask.chunks_exact_mut(row_bytes).take(GROUP_ROWS).enumerate() {
+            mask.fill(mask_of(bits as u64 >> row));
+        }
+    }
+    masks
+}
+
+/// Sets `sum` to the sum modulo 256 of the rows of `band` whose bit is set. No branch depends on the bits or the rows.
+fn add_selected(instructions: Instructions, band: &[u8], bits: &[u64], masks: &[u8], sum: &mut [u8]) {
     match instructions {
-        Instructions::Portable => add_selected_here(band, bits, sum),
+        Instructions::Portable => add_selected_here(band, bits, masks, sum),
         #[cfg(target_arch = "x86_64")]
-        Instructions::Avx2(token) => compiled::for_avx2(token, band, bits, sum),
+        Instructions::Avx2(token) => compiled::for_avx2(token, band, bits, masks, sum),
     }
 }
 
@@ -95,45 +114,53 @@ mod compiled {
     use super::add_selected_here;
     use crate::simd::Avx2;
 
-    pub(super) fn for_avx2(_: Avx2, band: &[u8], bits: &[u64], sum: &mut [u8]) {
+    pub(super) fn for_avx2(_: Avx2, band: &[u8], bits: &[u64], masks: &[u8], sum: &mut [u8]) {
         #[target_feature(enable = "avx2")]
-        fn compiled(band: &[u8], bits: &[u64], sum: &mut [u8]) {
-            add_selected_here(band, bits, sum);
+        fn compiled(band: &[u8], bits: &[u64], masks: &[u8], sum: &mut [u8]) {
+            add_selected_here(band, bits, masks, sum);
         }
         // SAFETY: the token proves that the processor has these instructions.
-        unsafe { compiled(band, bits, sum) }
+        unsafe { compiled(band, bits, masks, sum) }
     }
 }
 
 #[expect(clippy::inline_always, reason = "compiled once for each set of vector instructions")]
 #[inline(always)]
-fn add_selected_here(band: &[u8], bits: &[u64], sum: &mut [u8]) {
-    let selected = |column: usize| bits[column / 64] >> (column % 64);
-    match sum.len() {
-        256.. => return add_in_strips::<256>(band, bits, sum),
-        128.. => return add_in_strips::<128>(band, bits, sum),
-        64.. => return add_in_strips::<64>(band, bits, sum),
-        32.. => return add_in_strips::<32>(band, bits, sum),
-        17.. => return add_in_strips::<16>(band, bits, sum),
-        _ => sum.fill(0),
+fn add_selected_here(band: &[u8], bits: &[u64], masks: &[u8], sum: &mut [u8]) {
+    match (group_width(sum.len()), sum.len()) {
+        (Some(64), _) => add_in_groups::<64>(band, bits, masks, sum),
+        (Some(96), _) => add_in_groups::<96>(band, bits, masks, sum),
+        (Some(128), _) => add_in_groups::<128>(band, bits, masks, sum),
+        (Some(192), _) => add_in_groups::<192>(band, bits, masks, sum),
+        (Some(_), _) => add_in_groups::<320>(band, bits, masks, sum),
+        (None, 256..) => add_in_strips::<256>(band, bits, sum),
+        (None, 128..) => add_in_strips::<128>(band, bits, sum),
+        (None, _) => add_in_strips::<64>(band, bits, sum),
     }
-    let mut added = 0;
-    if let Ok(sum) = <&mut [u8; NUMBER_ROW_BYTES]>::try_from(&mut *sum) {
-        let mut sums = [0; LINE_BYTES];
-        for rows in band.as_chunks::<LINE_BYTES>().0 {
-            let masks = &SELECTED[selected(added) as usize % SELECTED.len()];
-            for ((sum, cell), mask) in sums.iter_mut().zip(rows).zip(masks) {
-                *sum = u8::wrapping_add(*sum, cell & mask);
-            }
-            added += ROWS_AT_ONCE;
-        }
-        for row in sums.as_chunks::<NUMBER_ROW_BYTES>().0 {
-            add(sum, row, u8::MAX);
-        }
+}
+
+/// The same for short rows. Each step reads `WIDTH` bytes, and masks out whatever follows its group.
+#[expect(clippy::inline_always, reason = "as above")]
+#[inline(always)]
+fn add_in_groups<const WIDTH: usize>(band: &[u8], bits: &[u64], masks: &[u8], sum: &mut [u8]) {
+    let (group_bytes, masks) = (GROUP_ROWS * sum.len(), &masks.as_chunks::<WIDTH>().0[..1 << GROUP_ROWS]);
+    let mask = |group: usize| {
+        let selected = bits[group / GROUPS_PER_WORD] >> (group % GROUPS_PER_WORD * GROUP_ROWS);
+        &masks[selected as usize % masks.len()]
+    };
+    let (mut sums, mut rest, mut group) = ([0; WIDTH], band, 0);
+    while let Some(cells) = rest.first_chunk() {
+        add_masked(&mut sums, cells, mask(group));
+        (rest, group) = (&rest[group_bytes..], group + 1);
     }
-    for (column, row) in band.chunks_exact(sum.len()).enumerate().skip(added) {
-        // The factor is all ones or all zeros, which avoids a branch.
-        add(sum, row, 0_u8.wrapping_sub(selected(column) as u8 & 1));
+    for (group, rows) in (group..).zip(rest.chunks(group_bytes)) {
+        let mut cells = [0; WIDTH];
+        cells[..rows.len()].copy_from_slice(rows);
+        add_masked(&mut sums, &cells, mask(group));
+    }
+    sum.fill(0);
+    for row in sums[..group_bytes].chunks_exact(sum.len()) {
+        add(sum, row, u8::MAX);
     }
 }
 
@@ -147,7 +174,7 @@ fn add_in_strips<const WIDTH: usize>(band: &[u8], bits: &[u64], sum: &mut [u8]) 
         let mut strip = [0; WIDTH];
         for (rows, mut bits) in band.chunks(64 * row_bytes).zip(bits.iter().copied()) {
             for row in rows.chunks_exact(row_bytes) {
-                add(&mut strip, &row[start..][..WIDTH], 0_u8.wrapping_sub(bits as u8 & 1));
+                add(&mut strip, &row[start..][..WIDTH], mask_of(bits));
                 bits >>= 1;
             }
         }
@@ -164,22 +191,19 @@ fn add(sum: &mut [u8], row: &[u8], mask: u8) {
     }
 }
 
-/// For each combination of four bits, the mask that selects these rows of a line.
-static SELECTED: [[u8; LINE_BYTES]; 1 << ROWS_AT_ONCE] = {
-    let mut masks = [[0; LINE_BYTES]; 1 << ROWS_AT_ONCE];
-    let mut bits = 0;
-    while bits < masks.len() {
-        let mut byte = 0;
-        while byte < LINE_BYTES {
-            if bits >> (byte / NUMBER_ROW_BYTES) & 1 == 1 {
-                masks[bits][byte] = u8::MAX;
-            }
-            byte += 1;
-        }
-        bits += 1;
+/// Adds the bytes of `cells` that have all ones in `masks`.
+#[expect(clippy::inline_always, reason = "as above")]
+#[inline(always)]
+fn add_masked<const WIDTH: usize>(sums: &mut [u8; WIDTH], cells: &[u8; WIDTH], masks: &[u8; WIDTH]) {
+    for ((sum, cell), mask) in sums.iter_mut().zip(cells).zip(masks) {
+        *sum = sum.wrapping_add(cell & mask);
     }
-    masks
-};
+}
+
+/// Returns all ones if the lowest bit is set, and else all zeros, which avoids a branch.
+const fn mask_of(bits: u64) -> u8 {
+    0_u8.wrapping_sub(bits as u8 & 1)
+}
 
 #[cfg(test)]
 mod tests {
@@ -194,7 +218,7 @@ mod tests {
 
         #[test]
         fn every_set_of_instructions_adds_the_selected_rows(
-            row_bytes in prop_oneof![Just(NUMBER_ROW_BYTES), 1_usize..100, 100_usize..600],
+            row_bytes in prop_oneof![16_usize..=18, 1_usize..100, 100_usize..600],
             bits in prop::collection::vec(prop_oneof![any::<u64>(), Just(0), Just(u64::MAX)], 1..5),
             last_word in 1_usize..=64,
             cell in prop_oneof![Just(None), any::<u8>().prop_map(Some)],
@@ -211,7 +235,7 @@ mod tests {
             }
             for instructions in every_set() {
                 let mut sum = vec![0xa5; row_bytes];
-                add_selected(instructions, &band, &bits, &mut sum);
+                add_selected(instructions, &band, &bits, &group_masks(row_bytes), &mut sum);
                 prop_assert_eq!(&sum, &expected, "{:?}", instructions);
             }
         }

@@ -71,8 +71,8 @@ pub async fn carry_out(context: &Context, cluster: &SilhouetteCluster, action: &
         Action::DeleteClaim { ordinal, claim: uid, seen } => claims().delete(&claim(*ordinal), (uid, seen)).await,
         Action::Evict { ordinal, pod: uid } => evict(&pods(), &pod(*ordinal), uid).await,
         Action::DeletePod { ordinal, pod: uid, seen } => delete(&pods(), &pod(*ordinal), uid, seen).await,
-        Action::Bootstrap { ordinal, instance, cluster, initial_members } => {
-            members.bootstrap(*ordinal, instance, cluster, *initial_members).await
+        Action::Bootstrap { ordinal, instance, cluster, initial_members, version } => {
+            members.bootstrap(*ordinal, instance, cluster, *initial_members, *version).await
         }
         Action::Allocate { cluster, ordinal, instance, replaces } => {
             members.allocate(cluster, *ordinal, instance, *replaces).await
@@ -99,8 +99,9 @@ impl Members<'_> {
         instance: &InstanceId,
         cluster: &ClusterId,
         initial_members: u32,
+        version: Option<u32>,
     ) -> Result<(), Error> {
-        Ok(self.node(ordinal).await?.bootstrap(cluster, instance, initial_members).await?)
+        Ok(self.node(ordinal).await?.bootstrap(cluster, instance, initial_members, version).await?)
     }
 
     /// Allocates a member number for a node, if its disk is still the same.

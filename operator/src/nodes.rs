@@ -210,11 +210,11 @@ impl Node {
         cluster: &ClusterId,
         instance: &InstanceId,
         initial_members: u32,
+        version: Option<u32>,
     ) -> Result<(), NodeError> {
         let mut client = self.client.clone();
         let (cluster_id, instance_id) = (cluster.0.clone(), instance.0.clone());
-        // Version 0 means the latest version that the image supports; all pods run the same image.
-        let request = v1::BootstrapRequest { cluster_id, initial_members, instance_id, version: 0 };
+        let request = v1::BootstrapRequest { cluster_id, initial_members, instance_id, version: version.unwrap_or(0) };
         self.change(async move { client.bootstrap(request).await }).await?;
         Ok(())
     }

@@ -119,6 +119,7 @@ fn observe(
             let replica = by_ordinal.entry(*ordinal).or_default();
             (replica.answer, replica.health) = (answer, health::health(report));
             replica.version = members::version(&report.identity);
+            replica.latest_cluster_version = Some(report.identity.latest_cluster_version);
         }
     }
     let mut observed = Observed {

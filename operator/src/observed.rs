@@ -198,6 +198,8 @@ pub struct Replica {
     pub health: NodeHealth,
     /// The Silhouette version that the node reports.
     pub version: Option<String>,
+    /// The latest cluster version that the node supports.
+    pub latest_cluster_version: Option<u32>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -151,6 +151,8 @@ fn found(situation: &Situation<'_>) -> Vec<Step> {
         instance: instance.clone(),
         cluster: situation.desired.new_cluster_id(instance),
         initial_members: situation.desired.replicas,
+        // The pods may run different releases, if the image has changed while they were starting.
+        version: situation.observed.replicas.values().filter_map(|replica| replica.latest_cluster_version).min(),
     };
     vec![Step::new(action, "no node belongs to a cluster")]
 }

@@ -75,6 +75,8 @@ pub enum Action {
         cluster: ClusterId,
         /// Number of voters that must join before rounds may start.
         initial_members: u32,
+        /// The latest cluster version that all nodes support; `None` leaves it to this node.
+        version: Option<u32>,
     },
     /// Allocate a member number for a node with an empty disk.
     Allocate {

@@ -28,6 +28,16 @@ fn a_cluster_founded_on_another_disk_gets_another_id() {
     assert_ne!(founded(&demo).0, first);
 }
 
+#[test]
+fn a_cluster_is_founded_at_the_latest_version_that_all_nodes_support() {
+    let mut demo = Demo::unfounded(3);
+    for (ordinal, version) in [(0, 8), (1, 7), (2, 8)] {
+        demo.replica(ordinal).latest_cluster_version = Some(version);
+    }
+    let action = demo.plan().next().map(|step| step.action.clone());
+    assert!(matches!(action, Some(Action::Bootstrap { version: Some(7), .. })), "{action:?}");
+}
+
 /// The cluster ID, disk and number of members of the next step, which founds a cluster.
 fn founded(demo: &Demo) -> (ClusterId, InstanceId, u32) {
     match demo.plan().next().map(|step| step.action.clone()) {

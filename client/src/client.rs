@@ -159,7 +159,7 @@ impl Client {
     }
 
     /// If a call has been waiting for at least this long, names its server and what that last did, for programs that show their
-    /// users why nothing happens.
+    /// users why nothing happens. A call that waits for room in the cluster is named at once.
     pub fn waiting_for(&self, at_least: Duration) -> Option<String> {
         self.network.longest_wait(at_least)
     }
@@ -185,8 +185,7 @@ impl Client {
     /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id and another spec exists,
     /// `ROUND_ID_RETIRED` if the id was in use within the last 24 hours, and `MEMORY_BUDGET_EXCEEDED`,
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. If other rounds are
-    /// about to make room, the call first waits for that, up to the client's timeout. With [`RoundSpec::max_pairs`], a small
-    /// round needs far less memory.
+    /// about to make room, the call waits in line instead. That counts as progress, so the client's timeout does not end it.
     /// [`Error::Precondition`] with `UNIMPLEMENTED` if the nodes are too old, and must be updated first.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
         self.start_part(id.into(), spec, PartOptions::default()).await
@@ -236,11 +235,10 @@ impl Client {
     /// Publishes all pairs of one worker; there may be none. The pairs are kept in memory until they are durable on a
     /// majority of voters. An interrupted upload resumes where it stopped.
     ///
-    /// Publishing the same pairs again, from this process or another, succeeds and changes nothing. Soon after the
-    /// round is Ready, the cluster destroys its pairs. From then on the worker can repeat the call with any content: it
-    /// succeeds, but the first publication stays in effect. [`unchecked`](crate::Published::unchecked) says so, and a
-    /// warning is logged. With [`Publish::compare`], different content is an error even then. To replace values, use a
-    /// [`Series`].
+    /// Publishing the same pairs again, in any order and from any process, succeeds and changes nothing. Other pairs are an
+    /// error for as long as the round exists. To replace values, use a [`Series`].
+    ///
+    /// If the round has to grow for the pairs, the call may wait for room, as [a start](Self::start_round) does.
     ///
     /// ```no_run
     /// # async fn run(client: silhouette_client::Client, round: silhouette_client::RoundUid)
@@ -258,7 +256,9 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_CLOSED`, `KEY_CONFLICT` (another worker has published one of the keys),
     /// `DUPLICATE_KEY` (the pairs contain a key twice), `PUBLICATION_DIFFERS` (this worker has published something
-    /// else), `UPLOAD_SUPERSEDED` (this worker has started another upload), or with the limit that a pair exceeds.
+    /// else), `UPLOAD_SUPERSEDED` (this worker has started another upload), `MEMORY_BUDGET_EXCEEDED` (the round has failed
+    /// because it cannot grow), or with the limit that a pair exceeds. [`Error::Precondition`] with `PUBLICATION_UNCHECKED` if this
+    /// worker has already published, and the nodes cannot compare the pairs, as in a round that started below cluster version 8.
     pub fn publish<'a, K, V>(
         &self,
         round: RoundUid,
@@ -280,7 +280,7 @@ impl Client {
     /// use silhouette_client::RoundSpec;
     ///
     /// # async fn run(client: silhouette_client::Client) -> Result<(), silhouette_client::Error> {
-    /// let spec = RoundSpec::for_workers(16).max_pairs(16).plain();
+    /// let spec = RoundSpec::for_workers(16).plain();
     /// let round = client.start_and_publish("step-1", &spec, "worker-0", [("worker-0", "12")]).await?.round;
     /// client.wait(round).and_download().await?;
     /// let values = client.get_many(round, ["worker-1", "worker-2"]).await?;
@@ -424,10 +424,13 @@ impl Client {
         Ok(response.unfinished_round_ids)
     }
 
-    /// Looks up one key; `None` if it was not published. One key costs as much as the number of lookups that the round
-    /// expects of a client, so use [`Client::get_many`] for several keys.
+    /// Looks up one key; `None` if it was not published.
+    ///
+    /// In a round that expects the default of six lookups, it sends a single query, so nodes see that the call has one key.
+    /// Otherwise it is padded to the round's expected lookups. If the number of keys is a secret, use [`Client::get_many`], which
+    /// always pads.
     pub async fn get(&self, round: impl Into<RoundName>, key: impl Into<Vec<u8>>) -> Result<Option<Vec<u8>>, Error> {
-        let answers = self.get_many(round, [key]).await?;
+        let answers = self.get_many(round, [key]).for_one_key().await?;
         Ok(answers.into_values().pop().flatten())
     }
 

@@ -38,8 +38,7 @@
 //! let client = Client::builder().endpoints(["127.0.0.1:7611", "127.0.0.1:7612", "127.0.0.1:7613"]).build()?;
 //!
 //! // Every worker starts the same round: the first call creates it, the others return it as it is.
-//! // Nodes reserve memory for `max_pairs` pairs, or for a million if the spec sets no bound.
-//! let round = client.start_round("degrees/1", &RoundSpec::for_workers(2).max_pairs(1_000)).await?;
+//! let round = client.start_round("degrees/1", &RoundSpec::for_workers(2)).await?;
 //!
 //! // Each worker publishes its pairs once. Keys and values are arbitrary bytes.
 //! client.publish(round.uid, "worker-0", [("vertex-17", "3"), ("vertex-4", "11")]).await?;

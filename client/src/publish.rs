@@ -1,7 +1,6 @@
 //! Publishes the pairs of one worker.
 
 mod chunks;
-mod comparison;
 mod stream;
 
 use std::{
@@ -24,8 +23,6 @@ use crate::{
     rounds::read_uid,
 };
 
-const NEW_NAME_ADVICE: &str = "if this is a new run, give its rounds new names";
-
 /// The result of a publication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -34,12 +31,8 @@ pub struct Published {
     pub round: RoundUid,
     /// The number of pairs.
     pub pairs: u64,
-    /// Whether the worker had already published exactly this content, unless `unchecked` is set. After a
-    /// [comparison](Publish::compare), it may have published further keys too.
+    /// Whether the worker had already published exactly these pairs.
     pub already: bool,
-    /// Whether the worker had already published, but the content could not be compared because the round's pairs have
-    /// been destroyed since. The first publication remains in effect. See [`Publish::compare`].
-    pub unchecked: bool,
 }
 
 /// Publishes one worker's pairs; made by [`Client::publish`](crate::Client::publish), started by `.await`.
@@ -49,7 +42,6 @@ pub struct Publish<'a> {
     destination: Destination,
     worker: String,
     chunks: Chunks,
-    compares: bool,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
 }
 
@@ -63,7 +55,7 @@ pub(crate) enum Destination {
 
 impl<'a> Publish<'a> {
     pub(crate) fn new(client: Client, destination: Destination, worker: String, chunks: Chunks) -> Self {
-        Self { client, destination, worker, chunks, compares: false, observe: Box::new(|_| ()) }
+        Self { client, destination, worker, chunks, observe: Box::new(|_| ()) }
     }
 
     /// Sets a callback for progress, in bytes of pairs that are durable.
@@ -72,55 +64,12 @@ impl<'a> Publish<'a> {
         self
     }
 
-    /// Compares a repeated publication with the round even after the nodes have destroyed its pairs, by downloading it. A
-    /// worker that has merely restarted then gets no warning, and a second run with other values fails with
-    /// `PUBLICATION_DIFFERS` instead of reading the first run's results. A key that is left out this time is not noticed.
-    ///
-    /// The publication remains [`unchecked`](Published::unchecked) if the round allows conflicts or forbids downloads, or if
-    /// the download fails or would exceed 128 MiB. [A warning](Client::take_warnings) then gives the reason.
-    pub fn compare(mut self) -> Self {
-        self.compares = true;
+    /// Has no effect, since nodes always compare a repeated publication with the first one.
+    pub fn compare(self) -> Self {
         self
     }
 
-    async fn run(self) -> Result<Published, Error> {
-        if self.compares {
-            return Box::pin(self.send_and_compare()).await.map_err(advise_new_name);
-        }
-        let worker = self.worker.clone();
-        let published = self.send().await?;
-        if published.unchecked {
-            tracing::warn!(
-                round = %published.round,
-                worker,
-                "these pairs were ignored: the worker has already published to the round, which can no longer compare them; \
-                 use Publish::compare to check them"
-            );
-        }
-        Ok(published)
-    }
-
-    async fn send_and_compare(self) -> Result<Published, Error> {
-        let (client, worker, own) = (self.client.clone(), self.worker.clone(), self.chunks.clone());
-        let published = self.send().await?;
-        if !published.unchecked {
-            return Ok(published);
-        }
-        match comparison::has_pairs(&client, published.round, &own).await {
-            Ok(true) => Ok(Published { unchecked: false, ..published }),
-            Ok(false) => Err(comparison::differs(&worker)),
-            Err(obstacle) => {
-                client.network.warnings.add(&format!(
-                    "these pairs were ignored: {worker} has already published to round {}, and they cannot be compared with \
-                     it because {obstacle}; {NEW_NAME_ADVICE}",
-                    published.round
-                ));
-                Ok(published)
-            }
-        }
-    }
-
-    async fn send(mut self) -> Result<Published, Error> {
+    async fn run(mut self) -> Result<Published, Error> {
         let network = Arc::clone(&self.client.network);
         let (pairs, total) = (self.chunks.pairs(), self.chunks.bytes_before(self.chunks.len()));
         (self.observe)(Progress { done: 0, total });
@@ -140,8 +89,11 @@ impl<'a> Publish<'a> {
                 let upload = Upload::new(network, round, self.worker.clone(), id, self.chunks);
                 (round, Box::pin(upload.run(attempts, &mut self.observe)).await?)
             };
+        if unchecked {
+            return Err(not_compared(&self.worker));
+        }
         (self.observe)(Progress { done: total, total });
-        Ok(Published { round, pairs, already, unchecked })
+        Ok(Published { round, pairs, already })
     }
 
     /// Sends a publication of at most one chunk in a single call. That is tried once: streams are better at waiting for a
@@ -199,13 +151,14 @@ impl<'a> Publish<'a> {
     }
 }
 
-fn advise_new_name(mut error: Error) -> Error {
-    if let Error::Refused(refusal) = &mut error
-        && refusal.is(Reason::PublicationDiffers)
-    {
-        refusal.advise(NEW_NAME_ADVICE);
-    }
-    error
+/// A repetition that nodes cannot compare must not succeed, or a second run would read the first run's values.
+fn not_compared(worker: &str) -> Error {
+    let problem = format!(
+        "worker {worker} has already published, and the nodes have no receipt to compare these pairs with, so the round keeps the \
+         first ones; if this is a new run, give its rounds new names. Rounds have receipts if they start at cluster version 8 or \
+         later, to which `silhouettectl cluster upgrade` raises a cluster"
+    );
+    Error::precondition(Reason::PublicationUnchecked, problem)
 }
 
 impl<'a> IntoFuture for Publish<'a> {

@@ -158,7 +158,7 @@ impl Refusal {
             || matches!(self.known_reason(), Some(Reason::Draining | Reason::StorageFailed))
     }
 
-    /// Whether the cluster has no room for a new round, but expects other rounds to make some.
+    /// Whether the cluster has no room for a round to start or grow, but expects other rounds to make some.
     pub(crate) fn is_waiting_for_room(&self) -> bool {
         use Reason::{MemoryBudgetExceeded, TooManyEndedRounds, TooManyOpenRounds, TooManyRounds};
         let lacks_room = matches!(

@@ -36,7 +36,7 @@ pub use pairs::Pairs;
 pub(crate) use parts::ask_parts;
 pub use shape::Shape;
 pub(crate) use shape::inconsistent;
-use silhouette_pir::{Method as PirMethod, choose_method_for_rounds, okvs::Encoding};
+use silhouette_pir::{Method as PirMethod, choose_method, choose_method_for_rounds, okvs::Encoding};
 use silhouette_proto::v1;
 pub(crate) use source::Source;
 pub(crate) use transfer::{compute, compute_here_if};
@@ -150,8 +150,9 @@ impl fmt::Debug for Answers {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum Mode {
-    /// Whichever takes fewer bytes, given the round's shape and the padded number of keys. Once many small calls add up to
-    /// a download, it runs in the background, and they query until it is complete. Nothing is downloaded that does not fit into
+    /// By a download if that takes at most 1.5 times the bytes of queries, given the round's shape and the padded number of keys. A
+    /// list is downloaded only if that takes fewer bytes. Once many small calls add up to the bytes of a download, it runs in the
+    /// background, and they query until it is complete. Nothing is downloaded that does not fit into
     /// [the cache](crate::ClientBuilder::cache_bytes).
     #[default]
     Auto,
@@ -170,16 +171,19 @@ enum Retrieval {
 }
 
 /// Decides what to request, only from public numbers: the queries that this call would send, and the earlier ones in the round.
-/// Each query is answered by `rounds` rounds of this shape.
-fn plan(shape: &Shape, rounds: usize, earlier: u64, queries: u64, mode: Mode) -> Retrieval {
+/// In a list, `parts` rounds of this shape answer each query.
+///
+/// A list's owner pays for its traffic, and a download in the background may never be used, so neither gets the allowance that
+/// [`choose_method`] gives a download.
+fn plan(shape: &Shape, parts: Option<usize>, earlier: u64, queries: u64, mode: Mode) -> Retrieval {
     let Some(table) = shape.table() else { return Retrieval::Download };
     let is_allowed = shape.downloads() == Downloads::Allowed;
-    let download_pays =
-        |queries| choose_method_for_rounds(&table.plan, rounds, queries, is_allowed) == PirMethod::Download;
+    let shorter = |queries| choose_method_for_rounds(&table.plan, parts.unwrap_or(1), queries, is_allowed);
+    let method = if parts.is_some() { shorter(queries) } else { choose_method(&table.plan, queries, is_allowed) };
     match mode {
         Mode::Download => Retrieval::Download,
-        Mode::Auto if download_pays(queries) => Retrieval::Download,
-        Mode::Auto if download_pays(earlier + queries) => Retrieval::QueriesWhileDownloading,
+        Mode::Auto if method == PirMethod::Download => Retrieval::Download,
+        Mode::Auto if shorter(earlier + queries) == PirMethod::Download => Retrieval::QueriesWhileDownloading,
         Mode::Auto | Mode::Pir => Retrieval::Queries,
     }
 }

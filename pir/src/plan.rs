@@ -321,20 +321,26 @@ pub const fn padded_lookups(keys: u64, expected_lookups: u32) -> u64 {
     }
 }
 
-/// Returns the method that transfers fewer bytes for this padded number of lookups, including the hint.
+/// Returns the method for this padded number of lookups: a download if it takes at most 1.5 times the bytes of the queries and
+/// their hint. Near that point, queries save few bytes, and can take the server twenty times as long.
 ///
 /// It does not matter whether the client already has the hint: otherwise its requests would reveal its history.
 pub fn choose_method(plan: &Plan, lookups: u64, downloads_allowed: bool) -> Method {
-    choose_method_for_rounds(plan, 1, lookups, downloads_allowed)
+    let is_worthwhile = 2 * u128::from(plan.encoding_bytes()) <= 3 * bytes_of_queries(plan, 1, lookups);
+    if downloads_allowed && is_worthwhile { Method::Download } else { Method::Queries }
 }
 
-/// Same as [`choose_method`], for several rounds with this plan that all answer each query.
+/// Returns the method that transfers fewer bytes, for one or more rounds with this plan that all answer each query.
 pub fn choose_method_for_rounds(plan: &Plan, rounds: usize, lookups: u64, downloads_allowed: bool) -> Method {
-    let (rounds, lookups) = (rounds as u128, u128::from(lookups));
+    let is_shorter = rounds as u128 * u128::from(plan.encoding_bytes()) <= bytes_of_queries(plan, rounds, lookups);
+    if downloads_allowed && is_shorter { Method::Download } else { Method::Queries }
+}
+
+/// Returns the bytes of the queries, and of each round's hint and answers.
+fn bytes_of_queries(plan: &Plan, rounds: usize, lookups: u64) -> u128 {
+    let lookups = u128::from(lookups);
     let received = u128::from(plan.hint_bytes()) + lookups * u128::from(plan.answer_bytes());
-    let queries = lookups * u128::from(plan.query_bytes()) + rounds * received;
-    let download = rounds * u128::from(plan.encoding_bytes());
-    if downloads_allowed && download <= queries { Method::Download } else { Method::Queries }
+    lookups * u128::from(plan.query_bytes()) + rounds as u128 * received
 }
 
 /// Number of rows whose squares cannot add up to `2^32`: each square is at most `2^14`.

@@ -238,6 +238,9 @@ reasons! {
         NoVoter = "NO_VOTER", FailedPrecondition;
         /// The round was deleted or has expired.
         RoundGone = "ROUND_GONE", NotFound;
+        /// This worker has already published, and the nodes have no receipt to compare the pairs with, usually because the
+        /// round started below cluster version 8. The round keeps the first publication.
+        PublicationUnchecked = "PUBLICATION_UNCHECKED", FailedPrecondition;
         /// An argument is invalid; no node was asked.
         InvalidArgument = "INVALID_ARGUMENT", InvalidArgument;
         /// A key is not valid for the list's kind of key, so it is neither listed nor unlisted.

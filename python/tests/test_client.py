@@ -10,7 +10,6 @@ import subprocess
 import sys
 import termios
 import time
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -299,27 +298,29 @@ def test_both_kinds_of_clients_have_the_same_methods(kinds: tuple[type, type]) -
     assert methods[0] == methods[1]
 
 
-def test_publishing_again_warns_once_the_pairs_cannot_be_compared(client: Client) -> None:
-    round = client.start_round("published-twice", RoundSpec(workers=1))
-    client.publish(round, "w0", {"k": 1})
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("compare", [False, True])
+def test_a_restart_succeeds_and_a_second_run_fails(client: Client, compare: bool) -> None:
+    round = client.start_round(f"compared-{compare}", RoundSpec(workers=1, value_type=int))
+    client.publish(round, "w0", {"k": 1, "l": 2})
     client.wait(round)
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        # The pairs are destroyed a moment after the round is Ready.
-        while not client.publish(round, "w0", {"k": 1}).unchecked:
-            assert not caught
-    assert ["can no longer compare" in str(each.message) for each in caught] == [True]
+    assert client.publish(round, "w0", {"l": 2, "k": 1}, compare=compare) == Published(pairs=2, already=True)
+    for keys, values in [(["k", "l"], [1, 3]), (["k"], [1])]:
+        with pytest.raises(RefusedError, match="give its rounds new names") as refused:
+            client.publish_array(round, "w0", keys, values, compare=compare)
+        assert refused.value.reason == "PUBLICATION_DIFFERS"
 
 
-def test_comparing_tells_a_restart_from_a_second_run(client: Client) -> None:
-    round = client.start_round("compared", RoundSpec(workers=1, max_pairs=10, value_type=int))
-    client.publish(round, "w0", {"k": 1})
-    with warnings.catch_warnings(action="ignore"):
-        while not client.publish(client.wait(round), "w0", {"k": 1}).unchecked:
-            pass
-    assert client.publish(round, "w0", {"k": 1}, compare=True) == Published(pairs=1, already=True, unchecked=False)
-    with pytest.raises(RefusedError, match="give its rounds new names") as refused:
-        client.publish_array(round, "w0", ["k"], [2], compare=True)
-    assert refused.value.reason == "PUBLICATION_DIFFERS"
+def test_values_may_be_long_only_if_their_length_is_left_out(client: Client) -> None:
+    left_out, stated = RoundSpec(workers=1), RoundSpec(workers=1, max_value_bytes=64, expected_lookups=6)
+    assert left_out == stated
+    round = client.start_round("length-left-out", pickle.loads(pickle.dumps(left_out)))
+    assert round.spec == left_out
+    client.publish(round, "w0", {"k": b"v" * 1024})
+    assert client.get(client.wait(round), "k", bytes) == b"v" * 1024
+    with pytest.raises(RefusedError) as refused:
+        client.publish(client.start_round("length-stated", stated), "w0", {"k": b"v" * 65})
+    assert refused.value.reason == "VALUE_LENGTH"
 
 
 def test_a_long_wait_and_its_timeout_name_the_missing_workers(client: Client, caplog: pytest.LogCaptureFixture) -> None:

@@ -48,7 +48,7 @@ pub(crate) enum ClusterCommand {
     Recover(recover::Recover),
     /// Transfer leadership to another voter
     TransferLeader(TransferLeader),
-    /// Enable the features of a newer version once every node runs it
+    /// Enable the features of a newer version now, once every node runs it
     Upgrade(Upgrade),
     /// Show or change the limits of rounds
     Limits(limits::Limits),
@@ -293,9 +293,13 @@ Examples:
   silhouettectl cluster upgrade
   silhouettectl cluster upgrade --yes",
     after_help = "\
-The leader of a cluster below version 7 raises it to 7 by itself, and writes
-wait until then. To avoid that pause, run this command while all nodes still run
-Silhouette 0.9. Every member must answer, and support the new version."
+The leader raises the version by itself once all members have supported it for
+upgrade.delay, by default an hour. Until then, nodes can go back to the earlier
+release. This command skips that wait, and cannot be undone. Every member must
+answer, and support the new version.
+
+The leader of a cluster below version 7 raises it to 7 at once, and writes wait
+until then."
 )]
 pub(crate) struct Upgrade {
     #[command(flatten)]

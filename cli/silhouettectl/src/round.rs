@@ -26,7 +26,7 @@ use crate::{
 #[derive(Debug, Subcommand)]
 #[command(before_help = "\
 Examples:
-  silhouettectl round start levels-1 --workers 2 --max-pairs 1000
+  silhouettectl round start levels-1 --workers 2
   silhouettectl round publish levels-1 --worker w0 --from levels.tsv
   silhouettectl round wait levels-1
   silhouettectl round get levels-1 vertex-17")]

@@ -172,14 +172,21 @@ impl Session {
         self.client.lock().insert(client).clone()
     }
 
-    /// Says once which server the command is waiting for, if a call takes long. Never returns.
+    /// Says once which server the command is waiting for, if a call takes long, and once that the cluster has no room for its round.
+    /// Never returns.
     pub(crate) async fn report_long_wait<T>(&self) -> T {
+        let mut at_least = LONG_WAIT;
         loop {
             sleep(LONG_WAIT / 10).await;
-            let wait = self.client.lock().as_ref().and_then(|client| client.waiting_for(LONG_WAIT));
-            if let Some(wait) = wait {
+            let Some(client) = self.client.lock().clone() else { continue };
+            // Only a wait for room is named however short it is. A node reports it after some seconds in line.
+            if let Some(wait) = client.waiting_for(Duration::MAX) {
                 self.terminal.report_beside_bar(format_args!("still waiting for {wait}"));
                 return pending().await;
+            }
+            if let Some(wait) = client.waiting_for(at_least) {
+                self.terminal.report_beside_bar(format_args!("still waiting for {wait}"));
+                at_least = Duration::MAX;
             }
         }
     }

@@ -70,7 +70,7 @@ impl ClientBuilder {
     }
 
     /// Sets how long a call may go without progress, including retries, before it fails; 30 s by default. A long
-    /// transfer may take longer as long as it makes progress.
+    /// transfer may take longer as long as it makes progress, and so may a call that waits in line while other rounds make room.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.settings.timeout = timeout;

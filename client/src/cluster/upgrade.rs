@@ -42,6 +42,8 @@ impl Cluster {
     /// This cannot be undone, and members can no longer run a program that does not support the version. Returns the
     /// version. Does nothing if the cluster already has it.
     ///
+    /// The leader does the same by itself once all members have supported the version for `upgrade.delay`, by default an hour.
+    ///
     /// # Errors
     /// [`Error::Refused`] or [`Error::Precondition`] with `VERSION_UNSUPPORTED` if a member runs an older program than
     /// another, or if the cluster can get no closer to this library's version until all are updated;

@@ -36,10 +36,10 @@ impl PendingCalls {
         PendingCall { all: self.clone(), number: None }
     }
 
-    /// The server of the longest wait and what it has done, if that wait has lasted this long or is for room.
+    /// The server and the state of the oldest wait that has lasted this long or is for room.
     pub(super) fn oldest(&self, at_least: Duration) -> Option<(Address, String)> {
         let waits = self.0.lock();
-        let wait = waits.values().next().filter(|wait| wait.lacks_room || wait.since.elapsed() >= at_least)?;
+        let wait = waits.values().find(|wait| wait.lacks_room || wait.since.elapsed() >= at_least)?;
         Some((wait.address.clone(), wait.state.as_deref().unwrap_or("no answer so far").to_owned()))
     }
 }

@@ -44,6 +44,8 @@ pub(crate) struct RetryingCall {
     stalls: u32,
     /// Whether it has already tried again with credentials that may be newer.
     renewed: bool,
+    /// Whether the cluster has had no room for its round since its last progress.
+    has_lacked_room: bool,
     /// A mirror's word that the list is gone. It stands unless another server has the list at the first try.
     gone: Option<Refusal>,
 }
@@ -75,6 +77,7 @@ impl RetryingCall {
             transfer_time: network.pace.transfer_time(call.bytes),
             stalls: 0,
             renewed: false,
+            has_lacked_room: false,
             gone: None,
         }
     }
@@ -264,8 +267,7 @@ impl RetryingCall {
     /// Records a failed attempt. Returns an error if the call cannot be retried.
     pub(crate) fn fail(&mut self, address: &Address, failure: Failure) -> Result<(), Error> {
         tracing::debug!(%address, call = self.call.what, cause = %failure, "attempt failed");
-        let lacks_room = matches!(&failure, Failure::Refused(refusal) if refusal.is_waiting_for_room());
-        self.pending.note(address, failure.to_string(), lacks_room);
+        self.note_wait(address, &failure);
         self.network.record_failure(address, &failure);
         if let Failure::Refused(refusal) = &failure
             && refusal.is(Reason::RoundNotFound)
@@ -342,6 +344,23 @@ impl RetryingCall {
         Ok(())
     }
 
+    /// Records what the call is waiting for. Nodes let it wait for room only while other rounds are making some, so that counts as
+    /// progress. The pauses keep growing, since a burst may last long.
+    fn note_wait(&mut self, address: &Address, failure: &Failure) {
+        match failure {
+            Failure::Refused(refusal) if refusal.is_waiting_for_room() => {
+                if !std::mem::replace(&mut self.has_lacked_room, true) {
+                    tracing::info!(call = self.call.what, cause = %failure, "waiting for room in the cluster");
+                }
+                self.since = Instant::now();
+                self.pending.note(address, failure.to_string(), true);
+            }
+            // A referral to the leader must not hide what the leader has said.
+            Failure::Refused(refusal) if self.has_lacked_room && refusal.is(Reason::NotLeader) => {}
+            _ => self.pending.note(address, failure.to_string(), false),
+        }
+    }
+
     /// A single address may be a load balancer, which chooses a node for each connection. An overloaded node keeps its
     /// connections, since handshakes would add to its load.
     fn leave_node_behind_balancer(&mut self, refusal: &Refusal) {
@@ -372,6 +391,7 @@ impl RetryingCall {
         self.errors.progressed();
         self.pending.end();
         self.gone = None;
+        self.has_lacked_room = false;
     }
 
     /// How long one node may take to respond.
@@ -429,6 +449,34 @@ mod tests {
         assert_eq!(error.known_reason(), Some(reason));
         let error = call().next_address().await.expect_err("there is no time");
         assert_eq!(error.to_string(), "the test did not finish within 30s");
+    }
+
+    /// A node's refusal for lack of memory, which is passing if it has a time after which to retry.
+    fn no_room(retry_after: Option<Duration>) -> Failure {
+        let reason = Reason::MemoryBudgetExceeded;
+        let mut details =
+            ErrorDetails::with_error_info(reason.as_str(), silhouette_proto::ERROR_DOMAIN, HashMap::new());
+        if retry_after.is_some() {
+            details.set_retry_info(retry_after);
+        }
+        Failure::from_status(&Status::with_error_details(reason.code(), "the cluster is full", details))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_call_outlasts_its_timeout_only_while_room_is_coming() -> Result<(), Error> {
+        let settings = Settings { discover_members: false, ..Settings::default() };
+        let (timeout, begun) = (settings.timeout, Instant::now());
+        let network = Arc::new(Network::new(vec!["127.0.0.1:1".parse().expect("an address")], settings));
+        let mut call = RetryingCall::anywhere(&network, Call::changes("the test"), timeout);
+        while begun.elapsed() < 3 * timeout {
+            let address = call.next_address().await?;
+            call.fail(&address, no_room(Some(Duration::from_millis(500))))?;
+        }
+        let address = call.next_address().await?;
+        assert!(network.longest_wait(Duration::MAX).is_some_and(|wait| wait.contains("the cluster is full")));
+        let error = call.fail(&address, no_room(None)).expect_err("no room is coming");
+        assert_eq!(error.known_reason(), Some(Reason::MemoryBudgetExceeded));
+        Ok(())
     }
 
     #[tokio::test]

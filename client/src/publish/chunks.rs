@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use silhouette_proto::{
-    ChunkWriter, PairSlices, charged_bytes, chunk_pairs, chunks_digest, content_digest_of_chunks,
+    ChunkWriter, charged_bytes, chunk_pairs, chunks_digest, content_digest_of_chunks,
     v1::{EncodedChunk, Pair, PublishChunk, PublishCommit},
 };
 
@@ -13,7 +13,6 @@ const PAIR_OVERHEAD_BYTES: usize = 16;
 
 /// A complete publication. It is kept until it is committed, because a cluster that has dropped the upload as abandoned
 /// asks for it again from the start.
-#[derive(Clone)]
 pub(crate) struct Chunks {
     /// Each an encoded `PublishChunk`.
     parts: Vec<Bytes>,
@@ -21,7 +20,7 @@ pub(crate) struct Chunks {
     bytes_before: Vec<u64>,
     /// Without the content digest.
     commit: PublishCommit,
-    /// It takes thirty times as long as the digest of the chunks, and is rarely needed.
+    /// It takes thirty times as long as the digest of the chunks, so it is computed only when a stream needs it.
     content_digest: OnceLock<Bytes>,
 }
 
@@ -77,11 +76,6 @@ impl Chunks {
         let chunk = self.encoded(sequence)?.chunk;
         let pair = |(key, value)| Pair { key: chunk.slice_ref(key), value: chunk.slice_ref(value) };
         Some(PublishChunk { sequence, pairs: chunk_pairs(&chunk).map_while(Result::ok).map(pair).collect() })
-    }
-
-    /// Each key with its value, in the order in which they were given.
-    pub(super) fn each_pair(&self) -> impl Iterator<Item = PairSlices<'_>> {
-        self.parts.iter().flat_map(|chunk| chunk_pairs(chunk).map_while(Result::ok))
     }
 
     /// Total bytes of keys and values in the first `sequence` chunks.

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use silhouette_lists::{ChosenList, KnownList, ListChoice, PublicKey};
 
 use super::{CachedRound, Shape};
-use crate::{Agreement, Error, RoundUid};
+use crate::{Agreement, Error, RoundSpec, RoundUid};
 
 /// How many started rounds are remembered: far more than are read at a time, and only a few kilobytes.
 const STARTED_ROUNDS: usize = 256;
@@ -85,10 +85,12 @@ impl RoundCache {
         }
     }
 
-    /// Remembers the expected lookups from the spec of a round that was started. 0 leaves the number to the cluster.
+    /// Remembers the expected lookups from the spec of a round that was started. 0 stands for the default.
     pub(crate) fn note_started(&self, uid: RoundUid, expected_lookups: u32) {
+        let expected_lookups =
+            if expected_lookups == 0 { RoundSpec::DEFAULT_EXPECTED_LOOKUPS } else { expected_lookups };
         let mut started = self.started.lock();
-        if expected_lookups > 0 && started.iter().all(|(known, _)| *known != uid) {
+        if started.iter().all(|(known, _)| *known != uid) {
             started.push_front((uid, expected_lookups));
             started.truncate(STARTED_ROUNDS);
         }

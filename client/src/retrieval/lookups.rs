@@ -22,7 +22,7 @@ use super::{
     source::Source,
     transfer::DOWNLOADING,
 };
-use crate::{Agreement, Error, Progress, Reason, RoundName, network::Call, request::with_request_id};
+use crate::{Agreement, Error, Progress, Reason, RoundName, RoundSpec, network::Call, request::with_request_id};
 
 /// Looks up keys; made by [`Client::get_many`](crate::Client::get_many), started by `.await`.
 #[must_use = "it looks up when it is awaited"]
@@ -33,6 +33,8 @@ pub struct GetMany<'a> {
     parts: Option<Parts>,
     keys: Vec<Vec<u8>>,
     exactly: Option<u32>,
+    /// Whether the program's text shows that there is one key, so that the default padding would hide nothing.
+    is_for_one_key: bool,
     mode: Mode,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
 }
@@ -48,7 +50,16 @@ pub(super) struct Parts {
 
 impl<'a> GetMany<'a> {
     pub(crate) fn new(source: Source, round: RoundName, keys: Vec<Vec<u8>>) -> Self {
-        Self { source, round, parts: None, keys, exactly: None, mode: Mode::Auto, observe: Box::new(|_| ()) }
+        Self {
+            source,
+            round,
+            parts: None,
+            keys,
+            exactly: None,
+            is_for_one_key: false,
+            mode: Mode::Auto,
+            observe: Box::new(|_| ()),
+        }
     }
 
     /// Looks up the same keys in some parts of a list.
@@ -74,6 +85,13 @@ impl<'a> GetMany<'a> {
     /// ```
     pub fn exactly(mut self, lookups: u32) -> Self {
         self.exactly = Some(lookups);
+        self
+    }
+
+    /// Makes the requests of [`Client::get`](crate::Client::get). It is public for the Python package, which needs the values' type too.
+    #[doc(hidden)]
+    pub fn for_one_key(mut self) -> Self {
+        self.is_for_one_key = self.keys.len() == 1;
         self
     }
 
@@ -152,10 +170,15 @@ impl<'a> GetMany<'a> {
         };
         let (copies, keys) = (copies(electorate.as_ref()), self.keys.len() as u64);
         let fits = self.source.cache.could_hold(self.parts.as_ref().map_or(first, |parts| &parts.list));
-        let lookups = self.exactly.map_or_else(|| table.padded_lookups(keys), u64::from);
+        let lookups = match self.exactly {
+            Some(lookups) => lookups.into(),
+            None if self.is_for_one_key && table.expected_lookups == RoundSpec::DEFAULT_EXPECTED_LOOKUPS => 1,
+            None => table.padded_lookups(keys),
+        };
         let earlier = first.queries.fetch_add(copies * lookups, Ordering::Relaxed);
         let mode = if fits { self.mode } else { Mode::Pir };
-        match plan(&first.latest_shape(), rounds.len(), earlier, copies * lookups, mode) {
+        let parts = self.parts.is_some().then_some(rounds.len());
+        match plan(&first.latest_shape(), parts, earlier, copies * lookups, mode) {
             Retrieval::Queries => {}
             Retrieval::QueriesWhileDownloading => self.source.download_if_room(rounds),
             Retrieval::Download => {

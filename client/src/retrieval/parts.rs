@@ -17,7 +17,7 @@ impl CachedList {
         self.round.parts().all(|part| {
             part.decryptor.get().is_some()
                 && (mode == Mode::Pir || part.encoding.get().is_none())
-                && plan(&part.latest_shape(), rounds, 0, lookups, mode) == Retrieval::Queries
+                && plan(&part.latest_shape(), Some(rounds), 0, lookups, mode) == Retrieval::Queries
         })
     }
 }

@@ -64,12 +64,25 @@ async fn the_number_of_queries_follows_from_the_padded_number_of_keys() {
     }
 }
 
-/// A round that may be downloaded, and the fewest queries that cost more than its download.
+#[tokio::test(start_paused = true)]
+async fn get_sends_one_query_unless_the_round_has_padding_of_its_own() {
+    let simulation = Simulation::start();
+    for (expected_lookups, queries) in [(6, 1), (9, 9)] {
+        let mut round = HeldRound::new(1);
+        round.shape.expected_lookups = expected_lookups;
+        let node = Node::start(&simulation, round);
+        let value = client_of([&node]).build().expect("a client").get(uid(1), "vertex-5").await.expect("an answer");
+        assert_eq!((value, node.received().queries), (Some(5_u64.to_le_bytes().to_vec()), queries));
+    }
+}
+
+/// A round that may be downloaded, and the fewest queries for which it is.
 fn open_round() -> (HeldRound, u32) {
     let mut round = HeldRound::with_pairs(1, 50_000);
     round.shape.downloads = v1::Downloads::Allowed.into();
     let shape = Shape::from_wire(&round.shape).expect("a description");
-    let queries = (1..100_000).find(|&queries| plan(&shape, 1, 0, queries.into(), Mode::Auto) == Retrieval::Download);
+    let queries =
+        (1..100_000).find(|&queries| plan(&shape, None, 0, queries.into(), Mode::Auto) == Retrieval::Download);
     (round, queries.expect("a download is cheaper"))
 }
 
@@ -216,8 +229,11 @@ async fn with_fewer_endpoints_the_listed_voters_decide() {
 
 #[tokio::test(start_paused = true)]
 async fn a_description_must_have_the_expected_lookups_that_the_round_was_started_with() {
-    let node = Node::start(&Simulation::start(), HeldRound::new(1));
-    for (started_with, accepted) in [(6, true), (9, false)] {
+    let simulation = Simulation::start();
+    for (started_with, claimed, accepted) in [(6, 6, true), (9, 6, false), (0, 6, true), (0, 1, false)] {
+        let mut round = HeldRound::new(1);
+        round.shape.expected_lookups = claimed;
+        let node = Node::start(&simulation, round);
         let client = client_of([&node]).build().expect("a client");
         client.cache.note_started(uid(1), started_with);
         let described = client.shape(uid(1)).await;
@@ -245,18 +261,28 @@ fn shape(pairs: u64, downloads: v1::Downloads) -> Shape {
 #[test]
 fn the_cheaper_method_is_chosen_unless_one_is_requested_or_forbidden() {
     let (small, large) = (shape(100, v1::Downloads::Allowed), shape(1 << 18, v1::Downloads::Allowed));
-    assert_eq!(plan(&small, 1, 0, 6, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 1, 0, 6, Mode::Auto), Retrieval::Queries);
-    assert_eq!(plan(&large, 1, 0, 100_000, Mode::Auto), Retrieval::Download);
-    assert_eq!(plan(&large, 1, 100_000, 6, Mode::Pir), Retrieval::Queries);
-    assert_eq!(plan(&small, 1, 0, 6, Mode::Pir), Retrieval::Queries);
-    assert_eq!(plan(&large, 1, 0, 6, Mode::Download), Retrieval::Download);
+    assert_eq!(plan(&small, None, 0, 6, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, None, 0, 6, Mode::Auto), Retrieval::Queries);
+    assert_eq!(plan(&large, None, 0, 100_000, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, None, 100_000, 6, Mode::Pir), Retrieval::Queries);
+    assert_eq!(plan(&small, None, 0, 6, Mode::Pir), Retrieval::Queries);
+    assert_eq!(plan(&large, None, 0, 6, Mode::Download), Retrieval::Download);
     let closed = shape(100, v1::Downloads::Forbidden);
-    assert_eq!(plan(&closed, 1, 100_000, 6, Mode::Auto), Retrieval::Queries);
+    assert_eq!(plan(&closed, None, 100_000, 6, Mode::Auto), Retrieval::Queries);
+}
+
+#[test]
+fn only_a_call_that_reads_a_round_accepts_a_download_that_is_longer_than_its_queries() {
+    let large = shape(1 << 18, v1::Downloads::Allowed);
+    let queries = large.encoding_bytes() * 3 / 4 - large.hint_bytes();
+    let queries = queries / (large.query_bytes() + large.answer_bytes());
+    assert_eq!(plan(&large, None, 0, queries, Mode::Auto), Retrieval::Download);
+    assert_eq!(plan(&large, Some(1), 0, queries, Mode::Auto), Retrieval::Queries);
+    assert_eq!(plan(&large, None, queries - 1, 1, Mode::Auto), Retrieval::Queries);
 }
 
 #[test]
 fn a_small_call_never_waits_for_a_download_that_only_earlier_calls_justify() {
     let large = shape(1 << 18, v1::Downloads::Allowed);
-    assert_eq!(plan(&large, 1, 100_000, 6, Mode::Auto), Retrieval::QueriesWhileDownloading);
+    assert_eq!(plan(&large, None, 100_000, 6, Mode::Auto), Retrieval::QueriesWhileDownloading);
 }

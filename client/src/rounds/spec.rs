@@ -52,7 +52,7 @@ pub enum OnDeadline {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum Downloads {
-    /// Clients download the encoding if that takes fewer bytes than queries.
+    /// Clients download the encoding unless queries take far fewer bytes.
     #[default]
     Allowed,
     /// Values can only be read by private queries.
@@ -133,16 +133,15 @@ const NUMBER_BYTES: u32 = 8;
 
 /// The spec of a round. All of it is public.
 ///
+/// Only the workers are required. The nodes then fit a large round's rows to its longest value, and give it a small hint.
+///
 /// ```
 /// use std::time::Duration;
 /// use silhouette_client::RoundSpec;
 ///
-/// let spec = RoundSpec::for_workers(8)
-///     .max_pairs(100_000)
-///     .values_of(8)
-///     .deadline(Duration::from_mins(10))
-///     .seal_at_deadline()
-///     .expected_lookups(40);
+/// let spec = RoundSpec::for_workers(8).deadline(Duration::from_mins(10));
+/// // The size of this round's table shows nothing of its pairs.
+/// let bounded = RoundSpec::for_workers(8).max_pairs(100_000).values_of(8).expected_lookups(40);
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -152,7 +151,7 @@ pub struct RoundSpec {
     /// Maximum number of pairs; a key that several workers publish counts once. With `None`, the cluster's limit
     /// applies, and the size of the encoding depends on the number of published pairs, rounded up.
     pub max_pairs: Option<u64>,
-    /// Length of values; up to 64 bytes by default.
+    /// Length of values. It is up to 64 bytes by default, but that is no limit if [the nodes choose](Self::leaves_length_to_nodes).
     pub value_length: ValueLength,
     /// What happens if two workers publish the same key.
     pub on_conflict: OnConflict,
@@ -178,11 +177,28 @@ pub struct RoundSpec {
     pub plain: bool,
     /// Whether the round holds the buckets of a [hashed list](crate::Series::publish_hashed).
     pub hashed: bool,
+    stated: StatedOptions,
+}
+
+/// The options that a start sends even if they have their defaults, so that the nodes do not choose.
+#[derive(Debug, Clone, Copy, Eq)]
+struct StatedOptions {
+    value_length: bool,
+    expected_lookups: bool,
+}
+
+/// An option that is left out equals its default, as it does when nodes compare two starts of a round.
+impl PartialEq for StatedOptions {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl RoundSpec {
     /// Default maximum length of values, in bytes.
     pub const DEFAULT_VALUE_BYTES: u32 = 64;
+    /// Maximum length of values, in bytes, if [the nodes choose](Self::leaves_length_to_nodes). A cluster may have a lower limit.
+    pub const MAX_CHOSEN_VALUE_BYTES: u32 = 1 << 10;
     /// Default number of lookups that a round expects of a client.
     pub const DEFAULT_EXPECTED_LOOKUPS: u32 = 6;
     /// The retention of a round that never expires.
@@ -206,6 +222,7 @@ impl RoundSpec {
             small_hint: false,
             plain: false,
             hashed: false,
+            stated: StatedOptions { value_length: false, expected_lookups: false },
         }
     }
 
@@ -222,8 +239,8 @@ impl RoundSpec {
     /// Sets the maximum number of pairs of all workers together. The encoding's size then depends only on this number,
     /// not on the published pairs.
     ///
-    /// Nodes reserve memory for this many pairs until the round is Ready. Without a bound, they reserve it for the
-    /// cluster's limit, which normally takes hundreds of MiB.
+    /// Nodes reserve memory for this many pairs until the round is Ready, so it never lacks any. Values then have up to 64 bytes
+    /// unless their length is set. Without a bound, a round starts small and grows once, or fails if there is no room for that.
     #[must_use]
     pub fn max_pairs(mut self, pairs: u64) -> Self {
         self.max_pairs = Some(pairs);
@@ -237,17 +254,17 @@ impl RoundSpec {
         self
     }
 
-    /// Allows values of up to this many bytes.
+    /// Allows values of up to this many bytes. The rows then have this length, and show nothing of the values.
     #[must_use]
     pub fn values_up_to(mut self, bytes: u32) -> Self {
-        self.value_length = ValueLength::UpTo(bytes);
+        (self.value_length, self.stated.value_length) = (ValueLength::UpTo(bytes), true);
         self
     }
 
     /// Requires values of exactly this many bytes.
     #[must_use]
     pub fn values_of(mut self, bytes: u32) -> Self {
-        self.value_length = ValueLength::Exactly(bytes);
+        (self.value_length, self.stated.value_length) = (ValueLength::Exactly(bytes), true);
         self
     }
 
@@ -279,10 +296,11 @@ impl RoundSpec {
         self
     }
 
-    /// Sets the approximate number of keys that a client looks up.
+    /// Sets the approximate number of keys that a client looks up. The round then has a [small hint](Self::small_hint) only if
+    /// that is set too.
     #[must_use]
     pub fn expected_lookups(mut self, keys: u32) -> Self {
-        self.expected_lookups = keys;
+        (self.expected_lookups, self.stated.expected_lookups) = (keys, true);
         self
     }
 
@@ -312,7 +330,8 @@ impl RoundSpec {
     }
 
     /// Encodes the round with a small hint, for clients that look up only a few keys. In a million numbers, their first
-    /// lookup transfers a sixth as much, and a query takes the node up to about three times as long.
+    /// lookup transfers a sixth as much, and a query takes the node up to about three times as long. Nodes choose it by
+    /// themselves for more than 16,384 pairs, unless the [expected lookups](Self::expected_lookups) are set.
     #[must_use]
     pub fn small_hint(mut self) -> Self {
         self.small_hint = true;
@@ -325,6 +344,22 @@ impl RoundSpec {
     pub fn plain(mut self) -> Self {
         self.plain = true;
         self
+    }
+
+    /// Whether the nodes fit the rows to the longest value, because neither a length nor `max_pairs` is set. Values may then have
+    /// up to [`Self::MAX_CHOSEN_VALUE_BYTES`]. Below cluster version 8, nodes choose nothing, which [`Round::spec`](crate::Round::spec)
+    /// shows.
+    pub fn leaves_length_to_nodes(&self) -> bool {
+        !self.states_value_length() && self.max_pairs.is_none()
+    }
+
+    /// The fields are public, so a value other than the default may have been assigned directly.
+    fn states_value_length(&self) -> bool {
+        self.stated.value_length || self.value_length != ValueLength::UpTo(Self::DEFAULT_VALUE_BYTES)
+    }
+
+    fn states_expected_lookups(&self) -> bool {
+        self.stated.expected_lookups || self.expected_lookups != Self::DEFAULT_EXPECTED_LOOKUPS
     }
 
     pub(crate) fn to_wire(&self) -> v1::RoundSpec {
@@ -357,12 +392,12 @@ impl RoundSpec {
         v1::RoundSpec {
             expected: Some(expected),
             max_pairs: self.max_pairs,
-            value_length: Some(value_length),
+            value_length: self.states_value_length().then_some(value_length),
             on_conflict: on_conflict.into(),
             deadline_ms: self.deadline.map_or(0, milliseconds),
             on_deadline: on_deadline.into(),
             retention_ms: self.retention.map_or(0, milliseconds),
-            expected_lookups: self.expected_lookups,
+            expected_lookups: if self.states_expected_lookups() { self.expected_lookups } else { 0 },
             downloads: downloads.into(),
             absent_keys: absent_keys.into(),
             value_type: value_type_to_wire(self.value_type).into(),
@@ -381,6 +416,8 @@ impl RoundSpec {
             Some(Expected::Workers(workers)) => Workers::Named(workers.names),
             None => return Err(Error::inconsistent("the round's spec", "it expects no workers")),
         };
+        let stated =
+            StatedOptions { value_length: spec.value_length.is_some(), expected_lookups: spec.expected_lookups > 0 };
         let value_length = match spec.value_length {
             Some(WireLength::MaxValueBytes(bytes)) => ValueLength::UpTo(bytes),
             Some(WireLength::FixedValueBytes(bytes)) => ValueLength::Exactly(bytes),
@@ -403,7 +440,11 @@ impl RoundSpec {
             deadline: duration(spec.deadline_ms),
             on_deadline,
             retention: duration(spec.retention_ms),
-            expected_lookups: spec.expected_lookups,
+            expected_lookups: if stated.expected_lookups {
+                spec.expected_lookups
+            } else {
+                Self::DEFAULT_EXPECTED_LOOKUPS
+            },
             downloads: downloads_from_wire(spec.downloads),
             absent_keys: absent_keys_from_wire(spec.absent_keys),
             value_type: value_type_from_wire(spec.value_type),
@@ -411,6 +452,7 @@ impl RoundSpec {
             small_hint: spec.small_hint,
             plain: spec.plain,
             hashed: spec.hashed,
+            stated,
         })
     }
 }
@@ -487,6 +529,27 @@ mod tests {
         ];
         for spec in specs {
             assert_eq!(RoundSpec::from_wire(spec.to_wire()).expect("a spec"), spec);
+        }
+    }
+
+    #[test]
+    fn a_start_sends_only_the_length_and_the_lookups_that_were_given() {
+        use v1::round_spec::ValueLength::MaxValueBytes;
+        let sent = |spec: &RoundSpec| (spec.to_wire().value_length, spec.to_wire().expected_lookups);
+        let left_out = RoundSpec::for_workers(1);
+        let stated = left_out.clone().values_up_to(64).expected_lookups(6);
+        assert_eq!((sent(&left_out), sent(&stated)), ((None, 0), (Some(MaxValueBytes(64)), 6)));
+        assert_eq!(left_out, stated);
+        let assigned = RoundSpec { value_length: ValueLength::UpTo(9), expected_lookups: 2, ..left_out };
+        assert_eq!(sent(&assigned), (Some(MaxValueBytes(9)), 2));
+    }
+
+    #[test]
+    fn either_bound_keeps_the_nodes_from_choosing_the_length() {
+        let spec = || RoundSpec::for_workers(1);
+        for (spec, is_chosen) in [(spec(), true), (spec().max_pairs(9), false), (spec().values_up_to(64), false)] {
+            let received = RoundSpec::from_wire(spec.to_wire()).expect("a spec");
+            assert_eq!([spec.leaves_length_to_nodes(), received.leaves_length_to_nodes()], [is_chosen; 2], "{spec:?}");
         }
     }
 

@@ -11,7 +11,7 @@ use super::{
     pruning::{Successor, expiry},
 };
 use crate::{
-    Error, Limits, Phase, Progress, Publish, Reason, Round, RoundSpec, ValueLength,
+    Error, Limits, Phase, Progress, Publish, Reason, Refusal, Round, RoundSpec, ValueLength,
     client::PartOptions,
     publish::{Chunks, Destination},
     request::random_bytes,
@@ -144,16 +144,20 @@ impl Series {
         let publish =
             Publish::new(self.client.clone(), Destination::Round(round.uid), SERIES_WORKER.to_owned(), chunks);
         match publish.on_progress(observe).await {
-            Ok(published) if published.unchecked => {
-                let problem = format!("another publisher has published {} at the same time; repeat the call", round.id);
-                Err(Error::precondition(Reason::PublicationDiffers, problem))
-            }
             Ok(_) => Ok(()),
-            Err(Error::Refused(mut refusal)) if refusal.is(Reason::PublicationDiffers) => {
-                refusal.advise(
-                    "another run has published this series at the same time, so see `silhouettectl series list`",
+            // These errors advise a new name, but a series numbers its rounds itself.
+            Err(error)
+                if matches!(error.known_reason(), Some(Reason::PublicationDiffers | Reason::PublicationUnchecked)) =>
+            {
+                let message = format!(
+                    "another run has published this series at the same time, as {}; see `silhouettectl series list`, and repeat the call if necessary",
+                    round.id
                 );
-                Err(Error::Refused(refusal))
+                Err(Error::Refused(Refusal::foreseen(
+                    Reason::PublicationDiffers,
+                    message,
+                    &[("worker", SERIES_WORKER)],
+                )))
             }
             Err(error) => {
                 // If an upload had already begun, the round belongs to a publisher who is allowed to finish it.

@@ -221,6 +221,15 @@ fn many_keys_are_worth_a_download_at_exactly_its_cost() {
     let lookup = plan.query_bytes() + plan.answer_bytes();
     let worth = (plan.encoding_bytes() - plan.hint_bytes()).div_ceil(lookup);
     assert!((100..120).contains(&worth), "{worth}");
+    assert_eq!(choose_method_for_rounds(&plan, 1, worth - 1, true), Method::Queries);
+    assert_eq!(choose_method_for_rounds(&plan, 1, worth, true), Method::Download);
+}
+
+#[test]
+fn a_download_may_take_half_as_many_bytes_again_as_queries() {
+    let plan = plan(1 << 20, 8, 6);
+    let lookup = plan.query_bytes() + plan.answer_bytes();
+    let worth = ((2 * plan.encoding_bytes()).div_ceil(3) - plan.hint_bytes()).div_ceil(lookup);
     assert_eq!(choose_method(&plan, worth - 1, true), Method::Queries);
     assert_eq!(choose_method(&plan, worth, true), Method::Download);
     assert_eq!(choose_method(&plan, u64::MAX, true), Method::Download);

@@ -1,9 +1,9 @@
 //! The calls of a client.
 
-use std::{mem, path::PathBuf, process};
+use std::{mem, path::PathBuf, pin::pin, process, time::Duration};
 
 use parking_lot::Mutex;
-use pyo3::{exceptions::PyValueError, prelude::*};
+use pyo3::{exceptions::PyValueError, prelude::*, types::PyList};
 use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid, ValueType};
 
 use crate::{
@@ -86,7 +86,7 @@ impl Client {
 
     fn start_round<'py>(&self, py: Python<'py>, id: String, spec: Spec) -> Started<'py> {
         let client = self.connection()?;
-        start(py, async move { client.start_round(id, &spec.0).await.map(DataClass) })
+        start(py, async move { logging_wait_for_room(&client, client.start_round(id, &spec.0)).await.map(DataClass) })
     }
 
     fn get_round<'py>(&self, py: Python<'py>, round: Name) -> Started<'py> {
@@ -130,7 +130,9 @@ impl Client {
 
     fn seal_round<'py>(&self, py: Python<'py>, round: Name) -> Started<'py> {
         let client = self.connection()?;
-        start(py, async move { client.seal_round(uid(&client, round).await?).await.map(DataClass) })
+        start(py, async move {
+            logging_wait_for_room(&client, client.seal_round(uid(&client, round).await?)).await.map(DataClass)
+        })
     }
 
     fn delete_round<'py>(&self, py: Python<'py>, round: Name) -> Started<'py> {
@@ -163,8 +165,7 @@ impl Client {
         })
     }
 
-    #[pyo3(signature = (round, worker, pairs, value_type=None, progress=None, compare=false))]
-    #[expect(clippy::too_many_arguments, reason = "Python gives them by name")]
+    #[pyo3(signature = (round, worker, pairs, value_type=None, progress=None))]
     fn publish<'py>(
         &self,
         py: Python<'py>,
@@ -173,7 +174,6 @@ impl Client {
         pairs: &Bound<'py, PyAny>,
         #[pyo3(from_py_with = named_type)] value_type: Option<ValueType>,
         progress: Option<Py<Progress>>,
-        compare: bool,
     ) -> Started<'py> {
         let client = self.connection()?;
         let pairs = encode_pairs(pairs, value_type)?;
@@ -183,10 +183,7 @@ impl Client {
             if let Some(progress) = progress {
                 publish = publish.on_progress(move |now| progress.get().set(now.done, now.total));
             }
-            if compare {
-                publish = publish.compare();
-            }
-            publish.await.map(DataClass)
+            logging_wait_for_room(&client, publish).await.map(DataClass)
         })
     }
 
@@ -202,6 +199,21 @@ impl Client {
             let (keys, found): (Vec<_>, _) =
                 pairs.iter().map(|(key, value)| (key.to_vec(), Some(value.to_vec()))).unzip();
             Ok::<_, Error>((keys, Values { wanted, recorded: pairs.value_type(), default: None, found }))
+        })
+    }
+
+    fn get<'py>(
+        &self,
+        py: Python<'py>,
+        round: Name,
+        key: &Bound<'py, PyAny>,
+        #[pyo3(from_py_with = named_type)] wanted: Option<ValueType>,
+    ) -> Started<'py> {
+        let (client, keys) = (self.connection()?, encode_keys(PyList::new(py, [key])?.as_any())?);
+        start(py, async move {
+            let answers = client.get_many(round.0, keys).for_one_key().await?;
+            let recorded = answers.value_type().or(round.1);
+            Ok::<_, Error>(Values { wanted, recorded, default: None, found: answers.into_values() })
         })
     }
 
@@ -264,6 +276,21 @@ pub(crate) fn read_mode(name: &str) -> PyResult<Mode> {
         "pir" => Ok(Mode::Pir),
         "download" => Ok(Mode::Download),
         _ => Err(PyValueError::new_err(format!("mode is one of auto, pir, download, not {name:?}"))),
+    }
+}
+
+/// Makes a call, and logs once if it has to wait for room in the cluster, since no timeout ends that.
+async fn logging_wait_for_room<T>(client: &Connection, call: impl IntoFuture<Output = T>) -> T {
+    const POLLING_PAUSE: Duration = Duration::from_millis(250);
+    let mut call = pin!(call.into_future());
+    loop {
+        if let Ok(result) = tokio::time::timeout(POLLING_PAUSE, &mut call).await {
+            return result;
+        }
+        if let Some(wait) = client.waiting_for(Duration::MAX) {
+            log_warning("silhouette_client", &format!("still waiting for {wait}"));
+            return call.await;
+        }
     }
 }
 

@@ -81,10 +81,11 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
         let mut spec = RoundSpec::new(workers);
         spec.max_pairs = object.getattr("max_pairs")?.extract()?;
         spec.max_key_bytes = object.getattr("max_key_bytes")?.extract()?;
-        spec.value_length = match object.getattr("fixed_value_bytes")?.extract()? {
-            Some(bytes) => ValueLength::Exactly(bytes),
-            None => ValueLength::UpTo(object.getattr("max_value_bytes")?.extract()?),
-        };
+        if let Some(bytes) = object.getattr("fixed_value_bytes")?.extract()? {
+            spec = spec.values_of(bytes);
+        } else if let Some(bytes) = stated(&object, "max_value_bytes")? {
+            spec = spec.values_up_to(bytes);
+        }
         spec.on_conflict = choice(&object, "on_conflict", &CONFLICTS)?;
         spec.on_deadline = choice(&object, "on_deadline", &DEADLINES)?;
         spec.downloads = choice(&object, "downloads", &DOWNLOADS)?;
@@ -95,9 +96,17 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
         spec.retention = object.getattr("retention")?.extract::<Option<f64>>()?.map(retention).transpose()?;
         spec.small_hint = object.getattr("small_hint")?.extract()?;
         spec.plain = object.getattr("plain")?.extract()?;
-        spec.expected_lookups = object.getattr("expected_lookups")?.extract()?;
+        if let Some(keys) = stated(&object, "expected_lookups")? {
+            spec = spec.expected_lookups(keys);
+        }
         Ok(Self(spec))
     }
+}
+
+/// The value of an option, unless the user has left it out.
+fn stated(spec: &Bound<'_, PyAny>, name: &str) -> PyResult<Option<u32>> {
+    let (value, left_out) = (spec.getattr(name)?, spec.py().import("silhouette_client.rounds")?.getattr("_LeftOut")?);
+    if value.is_instance(&left_out)? { Ok(None) } else { value.extract().map(Some) }
 }
 
 const CONFLICTS: [(&str, OnConflict); 3] =
@@ -155,7 +164,7 @@ impl<'py> IntoPyObject<'py> for DataClass<Round> {
         fields.set_item("parts", PyTuple::new(py, round.parts.iter().map(ToString::to_string))?)?;
         fields.set_item("is_part", round.is_part)?;
         fields.set_item("reserved_bytes", round.reserved_bytes)?;
-        fields.set_item("spec", describe_spec(py, round.spec)?)?;
+        fields.set_item("spec", describe_spec(py, &round.spec)?)?;
         create(py, "Round", &fields)
     }
 }
@@ -189,13 +198,14 @@ fn datetime(py: Python<'_>, time: SystemTime) -> PyResult<Bound<'_, PyAny>> {
     module.getattr("datetime")?.call_method1("fromtimestamp", (seconds, module.getattr("UTC")?))
 }
 
-fn describe_spec(py: Python<'_>, spec: RoundSpec) -> PyResult<Bound<'_, PyAny>> {
+fn describe_spec<'py>(py: Python<'py>, spec: &RoundSpec) -> PyResult<Bound<'py, PyAny>> {
     let fields = PyDict::new(py);
-    match spec.workers {
+    match &spec.workers {
         Workers::Count(count) => fields.set_item("workers", count)?,
         Workers::Named(names) => fields.set_item("workers", PyTuple::new(py, names)?)?,
     }
     match spec.value_length {
+        _ if spec.leaves_length_to_nodes() => {}
         ValueLength::UpTo(bytes) => fields.set_item("max_value_bytes", bytes)?,
         ValueLength::Exactly(bytes) => fields.set_item("fixed_value_bytes", bytes)?,
     }
@@ -233,8 +243,8 @@ impl<'py> IntoPyObject<'py> for DataClass<Published> {
     type Error = PyErr;
 
     fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
-        let Published { pairs, already, unchecked, .. } = self.0;
-        let fields = [("already", already), ("unchecked", unchecked)].into_py_dict(py)?;
+        let Published { pairs, already, .. } = self.0;
+        let fields = [("already", already)].into_py_dict(py)?;
         fields.set_item("pairs", pairs)?;
         create(py, "Published", &fields)
     }

@@ -17,7 +17,7 @@ from .errors import SilhouetteWarning
 from .rounds import Published, Round
 
 Mode: TypeAlias = Literal["auto", "pir", "download"]
-"""How lookups read values: by private queries, by downloading everything, or by whichever transfers fewer bytes."""
+"""How lookups read values: by private queries, by downloading everything, or by whichever suits the number of keys."""
 
 Found: TypeAlias = Future[tuple[list[Any], TypeName | None]]
 """Values that were looked up, and the type that their round records."""
@@ -53,10 +53,9 @@ class Connection:
         pairs: Pairs,
         value_type: type[Value] | None,
         progress: Progress | None,
-        compare: bool,
     ) -> Future[Published]:
         kind = _values.value_type(value_type)
-        return self._native.publish(round, worker, _values.pairs(pairs), kind, progress, compare)
+        return self._native.publish(round, worker, _values.pairs(pairs), kind, progress)
 
     def _publish_array(
         self,
@@ -65,10 +64,9 @@ class Connection:
         keys: npt.ArrayLike,
         values: npt.ArrayLike,
         progress: Progress | None,
-        compare: bool,
     ) -> Future[Published]:
         pairs, kind = _values.columns(keys, values)
-        return self._native.publish(round, worker, pairs, kind, progress, compare)
+        return self._native.publish(round, worker, pairs, kind, progress)
 
     def _get_many(
         self,

@@ -63,9 +63,9 @@ class Client:
         pairs: Iterable[tuple[Hashable, Any]],
         value_type: TypeName | None = None,
         progress: Progress | None = None,
-        compare: bool = False,
     ) -> Future[Published]: ...
     def pairs(self, round: Round | str, wanted: TypeName | None) -> Future[tuple[list[bytes], _Values]]: ...
+    def get(self, round: Round | str, key: Key, wanted: TypeName | None) -> Found: ...
     def get_many(
         self,
         round: Round | str,

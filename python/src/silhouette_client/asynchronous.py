@@ -11,7 +11,7 @@ from . import _values
 from ._connection import Connection, Mode
 from ._settings import ConnectionOptions
 from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec, warn_if_unchecked
+from .rounds import Published, Round, RoundSpec
 from .series import AsyncSeries, Omitted, PublicKeys, public_keys
 
 
@@ -46,7 +46,7 @@ class AsyncClient(Connection):
         >>> from silhouette_client import RoundSpec, connect_async
         >>> async def exchange():
         ...     async with connect_async() as client:
-        ...         levels = await client.start_round("levels-2", RoundSpec(workers=2, max_pairs=1000))
+        ...         levels = await client.start_round("levels-2", RoundSpec(workers=2))
         ...         await asyncio.gather(
         ...             client.publish(levels, "worker-0", {"vertex-1": 3}),
         ...             client.publish(levels, "worker-1", {"vertex-2": 5}),
@@ -68,17 +68,15 @@ class AsyncClient(Connection):
         compare: bool = False,
     ) -> Published:
         """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty."""
-        call = self._publish(round, worker, pairs, value_type, None, compare)
-        published = await asyncio.wrap_future(call)
-        return self._with_warnings(published) if compare else warn_if_unchecked(published)
+        call = self._publish(round, worker, pairs, value_type, None)
+        return await asyncio.wrap_future(call)
 
     async def publish_array(
         self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, *, compare: bool = False
     ) -> Published:
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
-        call = self._publish_array(round, worker, keys, values, None, compare)
-        published = await asyncio.wrap_future(call)
-        return self._with_warnings(published) if compare else warn_if_unchecked(published)
+        call = self._publish_array(round, worker, keys, values, None)
+        return await asyncio.wrap_future(call)
 
     async def wait(self, round: Round | str) -> Round:
         """Waits until values can be looked up: all workers have published, and the round is encoded."""
@@ -90,7 +88,8 @@ class AsyncClient(Connection):
     async def get(self, round: Round | str, key: Key, value_type: None = None) -> Any: ...
     async def get(self, round: Round | str, key: Key, value_type: Any = None) -> Any:
         """Returns the value of one key in a round, or `None` if the key was not published."""
-        return (await self.get_many(round, [key], value_type))[0]
+        call = self._native.get(round, key, _values.value_type(value_type))
+        return self._with_warnings(await asyncio.wrap_future(call))[0][0]
 
     @overload
     async def get_many(

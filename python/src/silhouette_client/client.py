@@ -12,7 +12,7 @@ from ._native import Progress
 from ._progress import result, result_shown
 from ._settings import ConnectionOptions
 from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec, warn_if_unchecked
+from .rounds import Published, Round, RoundSpec
 from .series import Omitted, PublicKeys, Series, public_keys
 
 
@@ -52,11 +52,14 @@ class Client(Connection):
     def start_round(self, id: str, spec: RoundSpec) -> Round:
         """Starts a round, or returns it if it was started with the same spec. Every worker may call this.
 
+        In a full cluster, the call waits in line for as long as other rounds are making room, whatever the `timeout`.
+        The logger `silhouette_client` says so. `publish` waits in the same way if the round has to grow.
+
         Each worker then publishes its key-value pairs, waits for the other workers, and looks values up:
 
         >>> from silhouette_client import RoundSpec, connect
         >>> with connect() as client:
-        ...     degrees = client.start_round("degrees-1", RoundSpec(workers=1, max_pairs=1000))
+        ...     degrees = client.start_round("degrees-1", RoundSpec(workers=1))
         ...     published = client.publish(degrees, "worker-0", {"vertex-17": 3, "vertex-4": 11})
         ...     ready = client.wait(degrees)
         ...     client.get(degrees, "vertex-17", int)
@@ -76,37 +79,32 @@ class Client(Connection):
         """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty.
 
         A worker publishes once per round. Repeating the call with the same pairs changes nothing, so a worker may crash
-        and start over. Once the round is ready, the nodes can no longer compare the pairs, so a repeated call issues a
-        warning unless you pass `compare=True`.
+        and start over. Other pairs raise `RefusedError` with the reason `PUBLICATION_DIFFERS`. In a round that started
+        below cluster version 8, nodes cannot compare for long, and a repetition then raises `PUBLICATION_UNCHECKED`.
 
         Args:
             round: The round, or its id.
             worker: The worker's name.
             pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples. A numeric value is stored in 8 bytes.
             value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
-            compare: Whether to compare a repeated publication with the ready round, by downloading it. A worker that
-                has merely restarted then gets no warning, and other values raise `RefusedError` with the reason
-                `PUBLICATION_DIFFERS`. A key that is left out this time is not noticed. You still get a warning if the
-                round allows conflicts or forbids downloads, or if the download fails or would exceed 128 MiB.
+            compare: Has no effect, since nodes always compare a repeated publication with the first one.
 
         >>> with connect() as client:
-        ...     ranks = client.start_round("ranks-1", RoundSpec(workers=1, max_pairs=1000, fixed_value_bytes=8))
+        ...     ranks = client.start_round("ranks-1", RoundSpec(workers=1, value_type=float))
         ...     client.publish(ranks, "worker-0", ((vertex, vertex / 2) for vertex in range(100)))
-        Published(pairs=100, already=False, unchecked=False)
+        Published(pairs=100, already=False)
         """
         progress = Progress()
-        call = self._publish(round, worker, pairs, value_type, progress, compare)
-        published = result_shown(call, progress, "publishing")
-        return self._with_warnings(published) if compare else warn_if_unchecked(published)
+        call = self._publish(round, worker, pairs, value_type, progress)
+        return result_shown(call, progress, "publishing")
 
     def publish_array(
         self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, *, compare: bool = False
     ) -> Published:
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
         progress = Progress()
-        call = self._publish_array(round, worker, keys, values, progress, compare)
-        published = result_shown(call, progress, "publishing")
-        return self._with_warnings(published) if compare else warn_if_unchecked(published)
+        call = self._publish_array(round, worker, keys, values, progress)
+        return result_shown(call, progress, "publishing")
 
     def wait(self, round: Round | str, timeout: float | None = None) -> Round:
         """Waits until values can be looked up: all workers have published, and the round is encoded.
@@ -130,9 +128,10 @@ class Client(Connection):
     def get(self, round: Round | str, key: Key, value_type: Any = None) -> Any:
         """Returns the value of one key in a round, or `None` if the key was not published.
 
-        Each call is padded to the round's `expected_lookups`, so `get_many` is cheaper for several keys.
+        In a round with the default `expected_lookups`, it sends a single query, so nodes see that the call has one key.
+        Otherwise it is padded to that number. If the number of keys is a secret, use `get_many`, which always pads.
         """
-        return self.get_many(round, [key], value_type)[0]
+        return self._with_warnings(result(self._native.get(round, key, _values.value_type(value_type))))[0][0]
 
     @overload
     def get_many(
@@ -173,11 +172,11 @@ class Client(Connection):
             value_type: The type of the values: `bytes`, `str`, `int` or `float`. Required unless the round records it.
             exactly: Pads the call to this many lookups, so that nodes do not learn the number of keys either. Use the
                 same number in all workers, and make it at least as large as any worker's number of keys.
-            mode: `pir` sends private queries, `download` fetches the whole masked encoding, and `auto` chooses
-                whichever transfers fewer bytes.
+            mode: `pir` sends private queries, `download` fetches the whole masked encoding, and `auto` downloads
+                if that takes at most 1.5 times the bytes of queries.
 
         >>> with connect() as client:
-        ...     names = client.start_round("names-1", RoundSpec(workers=1, max_pairs=1000))
+        ...     names = client.start_round("names-1", RoundSpec(workers=1))
         ...     published = client.publish(names, "worker-0", {1: "one", 2: "two"})
         ...     client.get_many(client.wait(names), [2, 3], str, exactly=10)
         ['two', None]
@@ -201,7 +200,7 @@ class Client(Connection):
 
         >>> import numpy as np
         >>> with connect() as client:
-        ...     levels = client.start_round("levels-1", RoundSpec(workers=1, max_pairs=1000, value_type=int))
+        ...     levels = client.start_round("levels-1", RoundSpec(workers=1, value_type=int))
         ...     published = client.publish_array(levels, "worker-0", np.arange(4), np.array([0, 10, 20, 30]))
         ...     found = client.get_array(client.wait(levels), [[1, 2], [3, 4]])
         >>> print(found)
@@ -231,7 +230,7 @@ class Client(Connection):
             key_type: The type of the keys: `str`, `bytes` or `int`.
 
         >>> with connect() as client:
-        ...     words = client.start_round("words-1", RoundSpec(workers=1, max_pairs=1000, value_type=int, plain=True))
+        ...     words = client.start_round("words-1", RoundSpec(workers=1, value_type=int, plain=True))
         ...     published = client.publish(words, "worker-0", {"to": 2, "be": 2, "or": 1})
         ...     client.pairs(client.wait(words))
         {'be': 2, 'or': 1, 'to': 2}

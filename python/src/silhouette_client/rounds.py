@@ -1,6 +1,5 @@
 """Descriptions of rounds. All of them are public: every worker and every node knows them."""
 
-import warnings
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Literal
@@ -12,11 +11,21 @@ from ._values import DTYPES, KeyKind, TypeName, Value, type_name
 Phase = Literal["open", "sealed", "ready", "failed", "expired", "unknown"]
 
 
+class _LeftOut(int):
+    """The default of an option that nodes may choose. It equals its number, but a start does not send it."""
+
+    __slots__ = ()
+
+
+_DEFAULT_VALUE_BYTES = _LeftOut(64)
+_DEFAULT_LOOKUPS = _LeftOut(6)
+
+
 @dataclass(frozen=True, kw_only=True, slots=True)
 class RoundSpec:
     """The options of a round, for `Client.start_round`. Every worker must pass the same options.
 
-    >>> spec = RoundSpec(workers=8, max_pairs=10_000, value_type=int, expected_lookups=40)
+    >>> spec = RoundSpec(workers=8, value_type=int)
     >>> spec.fixed_value_bytes
     8
     """
@@ -27,12 +36,15 @@ class RoundSpec:
     max_pairs: int | None = None
     """The maximum number of pairs of all workers together. It fixes the encoding's size, and hides the actual number.
 
-    Nodes reserve memory for this many pairs until the round is ready. Without a bound, they reserve it for the
-    cluster's limit, which normally takes hundreds of MiB.
+    Nodes reserve memory for this many pairs until the round is ready, so it never lacks any. Without a bound, a round
+    starts small and grows once, or fails if there is no room for that.
     """
 
-    max_value_bytes: int = 64
-    """Maximum length of a value."""
+    max_value_bytes: int = _DEFAULT_VALUE_BYTES
+    """Maximum length of a value. It fixes the length of the encoding's rows.
+
+    If both this and `max_pairs` are left out, values may have up to 1,024 bytes, and the nodes choose the rows.
+    """
 
     fixed_value_bytes: int | None = None
     """Exact length of every value, instead of a maximum. It is 8 for numbers."""
@@ -52,11 +64,14 @@ class RoundSpec:
     The default is the cluster's setting, normally a day. With `math.inf`, the round never expires.
     """
 
-    expected_lookups: int = 6
-    """How many keys a client looks up at a time. Lookups are padded to a multiple of this number."""
+    expected_lookups: int = _DEFAULT_LOOKUPS
+    """How many keys a client looks up at a time. Lookups are padded to a multiple of this number.
+
+    If it is left out, the nodes choose a small hint for more than 16,384 pairs. With 6, `get` sends a single query.
+    """
 
     downloads: Literal["allowed", "forbidden"] = "allowed"
-    """Whether clients may download the whole masked encoding, where that takes fewer bytes than private queries."""
+    """Whether clients may download the whole masked encoding, which is quicker if they look up many keys."""
 
     absent_keys: Literal["reported", "undefined"] = "reported"
     """Whether lookups detect keys that nobody published.
@@ -178,17 +193,3 @@ class Published:
 
     already: bool
     """Whether the worker had published exactly these pairs before."""
-
-    unchecked: bool
-    """Whether the worker had already published pairs that can no longer be compared. The round keeps those pairs."""
-
-
-def warn_if_unchecked(published: Published) -> Published:
-    """Warns the caller of `publish` if its pairs were ignored, although they may differ from the round's."""
-    if published.unchecked:
-        message = (
-            "this worker has already published to the round, which keeps those pairs and can no longer compare them; "
-            "pass compare=True to tell a restart from a second run with other values"
-        )
-        warnings.warn(message, stacklevel=3)
-    return published

@@ -13,6 +13,7 @@ use futures::future::join;
 use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_client::{ChainLink, CheckReason, Client, Error, MemberId, NodeStatus, Reason};
+use silhouette_proto::MINIMUM_VERSION;
 use silhouette_tls::Life;
 use tokio::time::timeout;
 
@@ -111,12 +112,27 @@ impl Status {
         if status.nodes.iter().any(|node| node.ready) {
             status.findings.extend(check_lists(session, &client).await);
         }
+        if let Some(note) = configuration.as_ref().and_then(way_back) {
+            session.terminal.report_step(format_args!("note: {note}"));
+        }
         match session.show(&status) {
             // A reader that closes the pipe, as `head` does, does not change the exit code.
             Err(failure) if failure.exit() != Exit::Done => Err(failure),
             _ => Ok(status.exit()),
         }
     }
+}
+
+/// Says that nodes can still be downgraded, while the leader waits before it raises the version. That is not a problem.
+fn way_back(known: &ConfigurationDocument) -> Option<String> {
+    let (version, upgrade) = (known.version, known.upgrade.as_ref()?);
+    (version >= MINIMUM_VERSION && upgrade.waits_for.is_empty()).then(|| {
+        format!(
+            "the cluster has version {version}, so its nodes can still go back to the earlier release. The leader raises it to {} \
+             after upgrade.delay, by default an hour; `silhouettectl cluster upgrade` does so now",
+            upgrade.version
+        )
+    })
 }
 
 /// The warnings about lists. If the series cannot be listed, as with the role operator, it says so on standard error.
@@ -503,6 +519,16 @@ ENDPOINT         MEMBER   VERSION   DISK      ROLE     TERM     INDEX    APPLIED
         let mut stranger = node(2, "leader", &[]);
         stranger.answer.as_mut().expect("it answers").cluster_id = Some("c2".to_owned());
         assert_eq!(exit(vec![node(1, "leader", &[]), stranger]), Exit::Unhealthy);
+    }
+
+    #[test]
+    fn the_way_back_is_mentioned_while_the_leader_waits_to_raise_the_version() {
+        let note = |waits_for| {
+            let upgrade = Some(crate::cluster::members::UpgradeDocument { version: 8, waits_for });
+            way_back(&ConfigurationDocument { upgrade, ..two_voters() })
+        };
+        assert!(note(vec![]).is_some_and(|note| note.contains("can still go back") && note.contains("raises it to 8")));
+        assert_eq!((note(vec![2]), way_back(&two_voters())), (None, None));
     }
 
     #[test]

@@ -8,8 +8,8 @@ use silhouette_client::{Phase, Reason, Round, RoundSpec, Shape, Workers};
 
 use super::hashed_list::parts_with;
 use super::view::{
-    RoundDocument, absent_keys, downloads, encoding, name, on_conflict, on_deadline, plaintext, value_length,
-    value_type,
+    RoundDocument, absent_keys, accepted_length, downloads, encoding, name, on_conflict, on_deadline, plaintext,
+    value_length, value_type,
 };
 use crate::{
     failure::{Exit, Failure},
@@ -100,7 +100,8 @@ impl Description {
         if let Some(bytes) = spec.max_key_bytes {
             fields.add_below("Keys", &format!("up to {bytes} bytes"));
         }
-        fields.add_below("Values", &value_length(spec.value_length));
+        let choice = if spec.leaves_length_to_nodes() { "; the nodes choose the length of rows" } else { "" };
+        fields.add_below("Values", &(value_length(accepted_length(spec)) + choice));
         fields.add_below("Value type", &or_none(value_type(spec)));
         fields.add_below("On conflict", &on_conflict(spec.on_conflict));
         fields.add_below("Deadline", &or_none(deadline));

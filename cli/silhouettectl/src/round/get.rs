@@ -23,6 +23,7 @@ Examples:
   silhouettectl round get levels-1 --from people.csv --column name
   silhouettectl round get levels-1 vertex-17 --value-type f64
   silhouettectl round get levels-1 vertex-17 --expect 3 && echo as published
+  silhouettectl round get levels-1 vertex-17 --lookups 1
   silhouettectl round get levels-1 vertex-17 --mode pir
   silhouettectl round get levels-1 vertex-17 --trust majority
   silhouettectl round get levels-1 --from neighbours.txt --lookups 100")]
@@ -51,7 +52,7 @@ pub(crate) struct Reading {
     #[arg(long, value_name = "TYPE", value_parser = type_flag())]
     pub(crate) value_type: Option<ValueType>,
     /// Make exactly this many lookups, even without keys, so that nodes do not learn the number of keys. Fails if there
-    /// are more keys
+    /// are more keys [default: the next multiple of the expected lookups, even for one key]
     #[arg(long, value_name = "N")]
     pub(crate) lookups: Option<u32>,
     /// How to read the values
@@ -64,7 +65,7 @@ pub(crate) struct Reading {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum ReadMode {
-    /// Whichever takes fewer bytes, given the round's shape and the padded number of keys
+    /// A download if it takes at most 1.5 times the bytes of queries, or for a list, fewer bytes
     Auto,
     /// Private queries
     Pir,

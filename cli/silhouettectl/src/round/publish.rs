@@ -4,7 +4,7 @@ use clap::Args;
 use serde::Serialize;
 use silhouette_client::{Client, Error, Phase, Reason, Round, ValueLength, Workers, lists::Columns};
 
-use super::view::{name, value_length};
+use super::view::{accepted_length, name, value_length};
 use crate::{
     failure::{Exit, Failure},
     input::{Capacity, Destination, Layout, Publication, RoundFile, Source},
@@ -85,7 +85,6 @@ struct PublicationDocument {
     worker: String,
     pairs: u64,
     already: bool,
-    unchecked: bool,
 }
 
 impl Publish {
@@ -128,7 +127,7 @@ impl Publish {
             let key_limit = key_limit(&client).await;
             return self.show_dry_run(session, &round, &publication, done, key_limit);
         }
-        // The nodes of a Ready round may be unable to compare, and would then ignore invalid pairs.
+        // The nodes of a Ready round may be unable to compare, and their answer would not name the invalid pair.
         let is_compared = done && round.phase != Phase::Ready;
         if let Some(why) = invalid_pairs(&round, &publication).filter(|_| !is_compared) {
             return Err(Failure::InvalidPairs(why));
@@ -136,18 +135,14 @@ impl Publish {
         let key_lengths: Vec<_> = publication.pairs.iter().map(|(key, _)| key.len()).collect();
         let bar = Bar::of_bytes(session.terminal, "publishing");
         let publish = client.publish(round.uid, self.worker.as_str(), std::mem::take(&mut publication.pairs));
-        let published = publish.compare().on_progress(|progress| bar.advance(progress)).await;
+        let published = publish.on_progress(|progress| bar.advance(progress)).await;
         drop(bar);
         // The server names a pair by its place in a chunk; users need the line in their file.
         let published = published.map_err(|error| {
             let invalid_pairs = refused_key_limit(&error).and_then(|limit| long_key(&publication, &key_lengths, limit));
             invalid_pairs.map_or(Failure::Call(error), Failure::InvalidPairs)
         })?;
-        session.terminal.warn(&client.take_warnings());
-        let document = PublicationDocument {
-            unchecked: published.unchecked,
-            ..self.document(&round, published.pairs, published.already)
-        };
+        let document = self.document(&round, published.pairs, published.already);
         session.show_change(name(&round), &self.happened(), !published.already, document)
     }
 
@@ -212,7 +207,6 @@ impl Publish {
             worker: self.worker.clone(),
             pairs,
             already,
-            unchecked: false,
         }
     }
 }
@@ -231,14 +225,20 @@ fn incomplete(publication: &Publication, expected: usize) -> Option<String> {
 
 /// Why the round would refuse these pairs: the first value of a wrong length, or too many pairs.
 fn invalid_pairs(round: &Round, publication: &Publication) -> Option<String> {
-    let fits = |value: &[u8]| match round.spec.value_length {
+    let accepted = accepted_length(&round.spec);
+    let fits = |value: &[u8]| match accepted {
         ValueLength::UpTo(most) => value.len() <= most as usize,
         ValueLength::Exactly(length) => value.len() == length as usize,
     };
     if let Some(index) = publication.pairs.iter().position(|(_, value)| !fits(value)) {
         let (place, found) = (publication.place(index), publication.pairs[index].1.len());
-        let length = value_length(round.spec.value_length);
-        return Some(format!("{place}: the value of pair {} has {found}B, but the round accepts {length}", index + 1));
+        let (pair, length) = (index + 1, value_length(accepted));
+        let advice = if matches!(accepted, ValueLength::UpTo(_)) {
+            "; longer values need a round with --max-value-bytes"
+        } else {
+            ""
+        };
+        return Some(format!("{place}: the value of pair {pair} has {found}B, but the round accepts {length}{advice}"));
     }
     let most = round.spec.max_pairs.filter(|most| publication.pairs.len() as u64 > *most)?;
     Some(format!("there are {}, but the round accepts at most {most}", publication.count()))

@@ -18,25 +18,25 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
-  silhouettectl round start levels-1 --workers 8 --max-pairs 1000
-  silhouettectl round start levels-2 --workers alice,bob --max-pairs 50000 \\
-    --value-type f64 --expected-lookups 40
+  silhouettectl round start levels-1 --workers 8
+  silhouettectl round start levels-2 --workers alice,bob --value-type f64 \\
+    --expected-lookups 40
   silhouettectl round start levels-3 --workers 8 --max-pairs 1000 \\
     --deadline 10m --on-deadline seal
-  silhouettectl round start levels-4 --workers 8 --max-pairs 1000 --dry-run")]
+  silhouettectl round start levels-4 --workers 8 --dry-run")]
 pub(crate) struct Start {
     /// Id of the new round: up to 128 letters, digits, `-`, `_`, `.` and `/`
     id: String,
     /// Workers that must publish before the round seals automatically: a number, or their names
     #[arg(long, value_name = "N|NAME,NAME..")]
     workers: ExpectedWorkers,
-    /// Maximum number of pairs of all workers together; nodes reserve memory for this many, and it fixes the encoding's size [default: normally 1048576]
+    /// Maximum number of pairs of all workers together; it hides their actual number, and nodes reserve all memory at the start [default: the round grows, normally up to 1048576]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_pairs: Option<u64>,
     /// Maximum length of a key; with short keys, nodes reserve less memory [default: normally 1024]
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(1..))]
     max_key_bytes: Option<u32>,
-    /// Maximum length of a value [default: 64]
+    /// Maximum length of a value; it fixes the length of rows [default: 1024, in rows that the nodes choose; with --max-pairs, 64]
     #[arg(long, value_name = "BYTES", conflicts_with = "fixed_value_bytes")]
     max_value_bytes: Option<u32>,
     /// Exact length of every value
@@ -57,7 +57,7 @@ pub(crate) struct Start {
     /// Cluster time for which a Ready round is kept, such as 7d; with `never`, it does not expire [default: normally 24h]
     #[arg(long, value_name = "DURATION", value_parser = retention)]
     retention: Option<Duration>,
-    /// Typical number of keys per client; lookups are padded to a multiple of it [default: 6]
+    /// Typical number of keys per client; lookups are padded to a multiple of it [default: 6, and the nodes choose the hint]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     expected_lookups: Option<u32>,
     /// Whether clients may download the whole masked encoding
@@ -66,7 +66,7 @@ pub(crate) struct Start {
     /// Result of looking up a key that nobody published
     #[arg(long, value_name = "WHAT", value_enum, default_value_t = AbsentKeys::Reported)]
     absent_keys: AbsentKeys,
-    /// For clients that look up few keys: in a large round, a first lookup transfers several times less, and takes the node longer
+    /// For clients that look up few keys: in a large round, a first lookup transfers several times less, and takes the node longer. Without --expected-lookups, nodes choose it above 16384 pairs
     #[arg(long)]
     small_hint: bool,
     /// For workers that download everything: much faster, but readers see all keys, and there are no private queries
@@ -108,7 +108,7 @@ enum OnDeadline {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Downloads {
-    /// Clients download the encoding if that takes fewer bytes than queries
+    /// Clients download the encoding unless queries take far fewer bytes
     Allowed,
     /// Values can only be read by private queries
     Forbidden,

@@ -51,7 +51,7 @@ pub(crate) struct RoundDocument {
 }
 
 /// A round's spec, as a document. Either `workerCount` or `workers` is null, and either `maxValueBytes` or
-/// `fixedValueBytes`.
+/// `fixedValueBytes`. Both of those are null if the nodes choose the length.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct SpecDocument {
@@ -138,6 +138,7 @@ impl From<&RoundSpec> for SpecDocument {
             Workers::Named(names) => (None, Some(names.clone())),
         };
         let (max_value_bytes, fixed_value_bytes) = match spec.value_length {
+            _ if spec.leaves_length_to_nodes() => (None, None),
             ValueLength::UpTo(bytes) => (Some(bytes), None),
             ValueLength::Exactly(bytes) => (None, Some(bytes)),
         };
@@ -187,7 +188,7 @@ impl From<&Round> for RoundRow {
             workers_published: round.workers_published,
             workers_expected: round.workers_expected,
             capacity: round.capacity,
-            values: value_length(round.spec.value_length),
+            values: value_length(accepted_length(&round.spec)),
             uid: round.uid.to_string(),
             reserved_bytes: round.reserved_bytes,
             age: round.age(),
@@ -217,6 +218,11 @@ impl RoundRow {
         let list = has_parts.then(|| or_none(self.list.as_ref()));
         table.row(cells, list.into_iter().chain(more), age(self.age));
     }
+}
+
+/// The length that published values may have.
+pub(super) fn accepted_length(spec: &RoundSpec) -> ValueLength {
+    if spec.leaves_length_to_nodes() { ValueLength::UpTo(RoundSpec::MAX_CHOSEN_VALUE_BYTES) } else { spec.value_length }
 }
 
 /// The length of values, such as `<=64B` or `8B`.
@@ -324,6 +330,13 @@ levels/1   Ready   3/8       1024       <=64B    00112233445566778899aabbccddeef
 r2         Open    3/8       <none>     <=64B    00112233445566778899aabbccddeeff   1.50MiB    3m20s
 ";
         assert_eq!(render(true), expected);
+    }
+
+    #[test]
+    fn a_length_that_the_nodes_choose_is_null_and_allows_longer_values() {
+        let shown = |spec: &RoundSpec| (SpecDocument::from(spec).max_value_bytes, value_length(accepted_length(spec)));
+        assert_eq!(shown(&RoundSpec::for_workers(2)), (None, "<=1024B".to_owned()));
+        assert_eq!(shown(&RoundSpec::for_workers(2).max_pairs(9)), (Some(64), "<=64B".to_owned()));
     }
 
     #[test]

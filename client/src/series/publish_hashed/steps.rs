@@ -151,8 +151,8 @@ impl Publisher {
     }
 
     fn spec_of(&self, size: PartSize, limits: &Limits) -> Result<RoundSpec, Error> {
-        let spec =
-            RoundSpec { hashed: true, ..list_spec().values_of(size.bucket_bytes).retention(self.options.retention) };
+        let mut spec = list_spec().values_of(size.bucket_bytes).retention(self.options.retention);
+        spec.hashed = true;
         spec_within(spec, size.buckets.into(), size.charged_bytes, BUCKET_KEY_BYTES, limits)
     }
 

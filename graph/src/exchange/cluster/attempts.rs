@@ -74,7 +74,7 @@ impl AttemptRounds<'_> {
     /// Starts a round, or returns it as another worker has started it. `None` if it has failed, expired or been deleted.
     async fn start(self, round: &str, pairs: u64, value_bytes: u32) -> Result<Option<Round>, ExchangeError> {
         let spec = RoundSpec::for_workers(self.run.workers).max_pairs(pairs).values_up_to(value_bytes);
-        let spec = spec.deadline(ABANDONED).retention(RETENTION);
+        let spec = spec.expected_lookups(RoundSpec::DEFAULT_EXPECTED_LOOKUPS).deadline(ABANDONED).retention(RETENTION);
         let round = match self.run.client.start_round(self.run.id(round), &spec).await {
             Err(error) if error.known_reason() == Some(Reason::RoundSpecDiffers) => self.find(round).await?,
             Err(error) if error.known_reason() == Some(Reason::RoundIdRetired) => None,
@@ -97,6 +97,8 @@ impl AttemptRounds<'_> {
             match error.known_reason() {
                 // After a restart, this worker's offer may be under a later key.
                 Some(Reason::KeyConflict | Reason::PublicationDiffers) => {}
+                // The round is complete, and this worker goes on to look for its own offer in it.
+                Some(Reason::PublicationUnchecked) => return Ok(()),
                 Some(Reason::RoundClosed | Reason::WorkerNotExpected) => return Err(self.run.reused()),
                 _ => return Err(error.into()),
             }
@@ -133,7 +135,11 @@ impl AttemptRounds<'_> {
         let share = if own.share.is_some() { Vec::new() } else { encoded(share) };
         let pairs = share.chunks(PIECE_BYTES).enumerate().map(|(piece, bytes)| (piece_key(own, piece), bytes));
         self.run.state.lock().confirmed_attempt = Some(self.number);
-        self.run.client.publish(round.uid, &self.run.worker, pairs).await?;
+        match self.run.client.publish(round.uid, &self.run.worker, pairs).await {
+            // A worker that has restarted confirms again. It then reads its share back, and compares it.
+            Err(error) if error.known_reason() != Some(Reason::PublicationUnchecked) => return Err(error.into()),
+            _ => {}
+        }
         let round = self.run.wait(round.uid, CONFIRMATION, all_pieces > 0).await?;
         self.run.state.lock().confirmed_attempt = None;
         Ok(Some(round))

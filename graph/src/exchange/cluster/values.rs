@@ -117,17 +117,20 @@ impl Run {
         }
         let (spec, packing) = self.spec(graph, round, &values.layout)?;
         let pairs = packing.pack(graph, values.values()).ok_or_else(misfit)?;
-        let published = match self.client.start_and_publish(self.id(round), &spec, &self.worker, pairs).await {
-            Ok(published) => published,
+        let uid = match self.client.start_and_publish(self.id(round), &spec, &self.worker, pairs).await {
+            Ok(published) => published.round,
+            // The cluster keeps this worker's first publication, and cannot compare it, so the ledger decides.
+            Err(error) if error.known_reason() == Some(Reason::PublicationUnchecked) => {
+                let first_digest = self.state.lock().rounds.get(round).map(|first| first.digest);
+                if !first_digest.map_or(values.drawing != Drawing::Now, |first| first == digest) {
+                    return Err(self.reused());
+                }
+                self.client.start_round(self.id(round), &spec).await?.uid
+            }
             Err(error) => return Err(self.explain(error, graph, round, &packing).await),
         };
-        let (uid, rounds) = (published.round, &mut self.state.lock().rounds);
-        // The cluster keeps this worker's first publication, and can no longer compare it.
-        let is_first = rounds.get(round).map_or(values.drawing != Drawing::Now, |first| first.digest == digest);
-        if published.unchecked && !is_first {
-            return Err(self.reused());
-        }
-        rounds.insert(round.to_owned(), Publication { uid, packing: Arc::new(packing), digest, is_ready: false });
+        let publication = Publication { uid, packing: Arc::new(packing), digest, is_ready: false };
+        self.state.lock().rounds.insert(round.to_owned(), publication);
         Ok(())
     }
 

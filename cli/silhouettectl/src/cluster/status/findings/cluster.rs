@@ -466,30 +466,21 @@ fn running<'a>(evidence: &Evidence<'a>) -> BTreeSet<&'a str> {
     evidence.answers().map(|(_, answer)| answer.version.as_str()).collect()
 }
 
+/// From the minimum version on, waiting for the next one is normal, and only gets a note.
 fn upgrade(evidence: &Evidence<'_>) -> Option<Finding> {
-    let known = evidence.configuration?;
+    let known = evidence.configuration.filter(|known| known.version < MINIMUM_VERSION)?;
     let upgrade = known.upgrade.as_ref().filter(|upgrade| upgrade.waits_for.is_empty())?;
     // An unfinished update has to be finished first.
     if running(evidence).len() > 1 || upgrade_pending(evidence).is_some() {
         return None;
     }
-    let (matters, advice) = if known.version < MINIMUM_VERSION {
-        (
-            "a leader that runs this release accepts no writes at such a low version",
-            "such a leader raises the version by itself within seconds; under an earlier one, raise it before you update",
-        )
-    } else {
-        (
-            "it does not use the newer version's features yet, so that members can still be downgraded",
-            "raise its version once you are sure that no member needs to be downgraded",
-        )
-    };
     Some(Finding {
         severity: Severity::Warning,
         object: name(evidence),
         seen: format!("it has version {}, and all of its members support version {}", known.version, upgrade.version),
-        matters,
-        advice: advice.to_owned(),
+        matters: "a leader that runs this release accepts no writes at such a low version",
+        advice: "such a leader raises the version by itself within seconds; under an earlier one, raise it before you update"
+            .to_owned(),
         command: "silhouettectl cluster upgrade".to_owned(),
         needs_leader: true,
     })

@@ -504,9 +504,7 @@ fn a_later_version_is_reported_with_the_members_that_it_waits_for() {
     // Both know version 8, and the later program is not everywhere yet.
     let updating = only(findings(&nodes("1.2.0"), Some(&known(vec![]))));
     assert_eq!(updating.advice, "finish the update, one node at a time");
-    let possible = only(findings(&nodes("1.0.0"), Some(&known(vec![]))));
-    assert_eq!(possible.seen, "it has version 7, and all of its members support version 8");
-    assert_eq!(possible.command, "silhouettectl cluster upgrade");
+    assert_eq!(findings(&nodes("1.0.0"), Some(&known(vec![]))), [], "the leader raises it by itself");
 }
 
 #[test]
@@ -526,7 +524,7 @@ fn members_that_keep_the_cluster_below_the_minimum_version_are_named() {
 
     let unhindered = found(6, &[], "1.0.0");
     assert!(!unhindered.is_error() && unhindered.advice.contains("by itself"), "{unhindered:?}");
-    assert!(!found(7, &[3], "1.0.0").is_error(), "writes do not wait at the minimum version");
+    assert!(!found(7, &[3], "0.9.0").is_error(), "writes do not wait at the minimum version");
 }
 
 #[test]

@@ -143,6 +143,24 @@ async fn a_teams_round_grows_only_within_its_share() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_grows_within_the_share_of_its_starter_whoever_publishes() -> Result<()> {
+    let (mut cluster, certificates) = Certificates::cluster(1, Configuration::default_pod()).await?;
+    let arguments = ["--worker", "w{any}", "--rounds", "team/*", "--memory", "700MiB"];
+    let token = certificates.token(&cluster.control(), "team", &arguments).await?;
+    let (team, other) = (certificates.client(cluster.endpoints()).token_file(token).build()?, cluster.client()?);
+    let (of_team, of_other) = (half_filled(&team, "team/own").await?, half_filled(&other, "team/foreign").await?);
+    team.start_round("team/abandoned", &whole_reservation(1)).await?;
+    cluster.restart_all().await?;
+
+    let message = fails_to_grow(&other, of_team).await?;
+    ensure!(message.contains("team/*"), "{message}");
+    team.publish(of_other, "w1", half(1)).await?;
+    has_both_halves(&team, of_other).await?;
+    cluster.passed();
+    Ok(())
+}
+
 mod long {
     use futures::{StreamExt as _, TryStreamExt as _, stream::FuturesUnordered};
 

@@ -39,6 +39,11 @@ impl Caller {
         Self { refusal, ..Self::new(Principal { grants: Some(Vec::new()), ..Principal::default() }, facts, 0) }
     }
 
+    /// Stands for the starter of a round, within whose share it grows whoever publishes.
+    pub(crate) fn starter_of(spec: &RoundSpec) -> Self {
+        Self::new(Principal { grants: Some(spec.starter_grants.clone()), ..Principal::default() }, Facts::default(), 0)
+    }
+
     /// The same caller, marked as one who looks keys up without credentials, or not.
     pub(crate) fn with_anonymity(self, is_anonymous: bool) -> Self {
         Self { is_anonymous, ..self }
@@ -248,6 +253,13 @@ impl Caller {
         self.grants().iter().any(|grant| grant.open_rounds.is_some() || grant.memory.is_some())
     }
 
+    /// What a round that starts small has to remember of its starter. Names of workers are left out, since it is stored in the clear.
+    pub(crate) fn grants_for_growth(&self, id: &RoundId) -> Vec<Grant> {
+        let unnamed =
+            |grant: &Grant| Grant { rights: Rights { worker: None, ..grant.rights.clone() }, ..grant.clone() };
+        self.grants_for(id).filter(|_| self.has_share()).map(unnamed).collect()
+    }
+
     /// Names the share that this round counts towards; empty if the caller has none for it.
     pub(crate) fn share_of(&self, id: &RoundId) -> String {
         patterns(self.grants_for(id).filter(|grant| grant.open_rounds.is_some() || grant.memory.is_some()))
@@ -295,12 +307,7 @@ fn check_share(grant: &Grant, state: &State) -> Result<(), ApiError> {
 }
 
 /// Fails if a round needs more memory than a grant has left.
-fn check_memory(
-    grant: &Grant,
-    state: &State,
-    id: &RoundId,
-    bytes: impl FnOnce() -> u64,
-) -> Result<(), ApiError> {
+fn check_memory(grant: &Grant, state: &State, id: &RoundId, bytes: impl FnOnce() -> u64) -> Result<(), ApiError> {
     let Some(budget) = grant.memory else { return Ok(()) };
     let bytes = bytes();
     let own = state.live_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));

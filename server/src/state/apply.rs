@@ -422,8 +422,8 @@ impl State {
         if needed || round.is_shredded() {
             return Reply::Done;
         }
-        let digests = round.published().map(|(worker, published)| (worker.clone(), published.digest));
-        let receipts = if round.spec().keeps_receipts() { digests.collect() } else { BTreeMap::new() };
+        let kept = round.published().filter(|_| round.spec().keeps_receipts());
+        let receipts = kept.map(|(worker, published)| (worker.clone(), published.digest)).collect();
         round.drop_secret(changes);
         round.secret.receipts = receipts;
         round.record.shredded = true;

@@ -13,12 +13,12 @@ use super::{
     layout::SMALL_CAPACITY,
 };
 
-/// The bytes of pairs that a small round holds, including bookkeeping. With the default options, it then reserves 18 MiB.
+/// The bytes of pairs that a small round holds, including bookkeeping. With the default options, it then reserves 14 MiB.
 const SMALL_BYTES: u64 = 4 << 20;
 
 impl RoundSpec {
     /// A round that is sealed at its deadline does not start small, or a worker who waits for memory could be left out.
-    pub(super) fn starts_small(&self) -> bool {
+    pub(crate) fn starts_small(&self) -> bool {
         self.choices.is_some() && self.max_pairs.is_none() && self.on_deadline == OnDeadline::Fail && !self.hashed
     }
 }

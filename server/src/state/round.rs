@@ -72,7 +72,7 @@ impl fmt::Debug for Totals {
     }
 }
 
-/// What may be shown and stored in the clear about a round. Of the pairs it reveals only their public capacity.
+/// What may be shown and stored in the clear about a round. Of the pairs it reveals only the table's public layout, and whether it has grown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoundRecord {
     /// Unique among all rounds ever.

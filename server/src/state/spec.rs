@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use silhouette_okvs::{RowLayout, ValueLayout};
 use silhouette_proto::v1;
+use silhouette_tls::Grant;
 
 use super::{Limits, limits::how_to_raise, outcome::FieldViolation};
 use crate::ids::{RoundUid, WorkerName};
@@ -160,6 +161,9 @@ pub struct RoundSpec {
     /// started before the cluster's version allowed that have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub choices: Option<Choices>,
+    /// If it starts small, and its starter has a share: the grants within one of which it must grow.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub starter_grants: Vec<Grant>,
 }
 
 /// What the nodes [choose](super::layout) for a round, because its request has left it out.
@@ -208,6 +212,7 @@ impl RoundSpec {
             hashed: false,
             seed_of: None,
             choices: None,
+            starter_grants: Vec::new(),
         }
     }
 
@@ -246,6 +251,7 @@ impl RoundSpec {
             seed_of,
             // An option that is left out equals its default, and the first start decides whether the nodes choose it.
             choices: _,
+            starter_grants: _,
         } = self;
         let workers_field = match (expected, &other.expected) {
             (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",

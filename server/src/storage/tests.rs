@@ -21,7 +21,7 @@ use raft::prelude::{Entry, HardState, SnapshotMetadata};
 
 use super::{Identity, StorageError, Store, StoredState, store::write_error};
 use crate::{
-    ids::{LogIndex, MemberId, RoundUid, Term},
+    ids::{Digest, LogIndex, MemberId, RoundUid, Term},
     state::{Command, State},
 };
 
@@ -182,6 +182,28 @@ fn a_shred_leaves_neither_key_nor_chunks() {
     store.shred(&[uid(1)]).unwrap();
     assert!(!has_key_on_disk(directory.path(), uid(1)));
     assert!(store.chunks(vec![chunk_key(1)]).all(|chunk| chunk.is_err()));
+}
+
+#[test]
+fn receipts_are_encrypted_with_the_key_of_the_encoding() {
+    let (directory, receipt) = (tempfile::tempdir().unwrap(), Digest([0x5a; 32]));
+    let state = content::state_with_receipt(receipt);
+    let receipts = |store: &Store| {
+        let stored = store.load_state(&"test".parse().unwrap()).unwrap();
+        stored.state.live_round(uid(1)).unwrap().secret.receipts.values().copied().collect::<Vec<_>>()
+    };
+    {
+        let store = open(directory.path());
+        let mut batch = store.state_batch();
+        batch.save_round(uid(1), state.live_round(uid(1)).unwrap()).unwrap();
+        batch.write(&state, &applied(6)).unwrap();
+        store.flush().unwrap();
+        assert!(!contains(directory.path(), &receipt.0));
+    }
+    let store = open(directory.path());
+    assert_eq!((receipts(&store), store.has_round_key(uid(1))), (vec![receipt], false));
+    store.encoding_keys().destroy(&[uid(1)]).unwrap();
+    assert_eq!(receipts(&store), []);
 }
 
 #[test]

@@ -204,8 +204,11 @@ impl Machine {
 
     fn write_round(&mut self, uid: RoundUid) {
         let round = self.state.round(uid).unwrap();
-        let secret = (!round.is_shredded()).then(|| rmp_serde::to_vec_named(&round.secret).unwrap());
-        assert!(secret.is_some() || round.secret == RoundSecret::default(), "nothing secret outlives its shred");
+        let receipts = RoundSecret { receipts: round.secret.receipts.clone(), ..RoundSecret::default() };
+        assert!(!round.is_shredded() || round.secret == receipts, "only receipts outlive a shred");
+        assert!(receipts.receipts.is_empty() || round.phase().name() == PhaseName::Ready, "and only while it is Ready");
+        let has_secret = !round.is_shredded() || !receipts.receipts.is_empty();
+        let secret = has_secret.then(|| rmp_serde::to_vec_named(&round.secret).unwrap());
         self.disk.rounds.insert(uid, (rmp_serde::to_vec_named(&round.record).unwrap(), secret));
     }
 
@@ -364,7 +367,7 @@ impl Machine {
     }
 }
 
-pub(crate) fn uid(n: u8) -> RoundUid {
+pub(crate) const fn uid(n: u8) -> RoundUid {
     RoundUid([n; 16])
 }
 

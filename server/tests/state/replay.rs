@@ -12,8 +12,8 @@ use silhouette_okvs::ValueLayout;
 use silhouette_server::{
     ids::MemberId,
     state::{
-        ApplyResult, Command, Due, EncodingOutcome, LATEST_VERSION, MemberAction, MemberRecord, OnDeadline, PhaseName,
-        Rejection, RestoreError, RoundSpec, State,
+        ApplyResult, Choices, Command, Due, EncodingOutcome, ExpectedPhase, LATEST_VERSION, MemberAction, MemberRecord,
+        OnDeadline, PhaseName, Rejection, RestoreError, RoundSpec, State,
     },
 };
 
@@ -30,7 +30,10 @@ const ENTRIES: u64 = 400;
 fn pairs_of(n: u8, name: &str, attempt: u8, sequence: u64) -> Vec<(String, String)> {
     let seed = u64::from(n) << 48 | u64::from(name.as_bytes()[0]) << 32 | u64::from(attempt) << 16 | sequence;
     let mut random = Rng::with_seed(seed);
-    (0..=random.u64(..3)).map(|_| (format!("key-{}", random.u64(..10)), format!("value-{}", random.u64(..9)))).collect()
+    // Some values are longer than the default, which only rounds with chosen rows take.
+    let value =
+        |random: &mut Rng| format!("value-{}", random.u64(..9)).repeat(if random.u64(..20) == 0 { 10 } else { 1 });
+    (0..=random.u64(..3)).map(|_| (format!("key-{}", random.u64(..10)), value(&mut random))).collect()
 }
 
 fn borrowed(pairs: &[(String, String)]) -> Vec<(&str, &str)> {
@@ -61,7 +64,9 @@ fn next(machine: &Machine, random: &mut Rng) -> Vec<Command> {
             let deadline_ms = (random.u64(..3) == 0).then_some(3_000);
             let on_deadline = if random.u64(..2) == 0 { OnDeadline::Seal } else { OnDeadline::Fail };
             let values = ValueLayout::Variable { max_bytes: 64 - random.u64(..2) as u32 };
+            let choices = random.bool().then(|| Choices { length: values.max_bytes() == 64, hint: true });
             let spec = RoundSpec {
+                choices,
                 deadline_ms,
                 on_deadline,
                 values,
@@ -97,7 +102,11 @@ fn next(machine: &Machine, random: &mut Rng) -> Vec<Command> {
         16 => vec![Command::RegisterMember {
             record: MemberRecord { encoding_version: 1 + random.u64(..2) as u32, ..member_record(1 + random.u64(..3)) },
         }],
-        17 => vec![Command::Tick],
+        17 => vec![match random.u64(..4) {
+            0 => Command::Grow { uid: uid(n) },
+            1 => Command::Fail { uid: uid(n), expected: ExpectedPhase::Small, reason: "no room".to_owned() },
+            _ => Command::Tick,
+        }],
         18 if random.u64(..4) == 0 => vec![Command::DeleteRound { uid: uid(n) }, Command::Shred { uid: uid(n) }],
         _ => due(machine, random),
     }
@@ -163,6 +172,7 @@ struct Coverage {
     phases: BTreeSet<&'static str>,
     reseals: u32,
     shredded: bool,
+    has_receipts: bool,
     conflicts: u64,
     repeated_keys: u64,
     gaps: u64,
@@ -174,6 +184,7 @@ impl Coverage {
             self.phases.insert(round.phase().name().as_str());
             self.reseals = self.reseals.max(round.reseal());
             self.shredded |= round.is_shredded();
+            self.has_receipts |= !round.secret.receipts.is_empty();
         }
         match &applied.reply {
             Err(Rejection::KeyConflict { .. }) => self.conflicts += 1,
@@ -230,7 +241,7 @@ fn a_member_restored_at_any_moment_matches_an_uninterrupted_one() {
     }
     let phases = [PhaseName::Open, PhaseName::Sealed, PhaseName::Ready, PhaseName::Failed, PhaseName::Ended];
     assert_eq!(coverage.phases, phases.map(PhaseName::as_str).into(), "the schedules reach every phase");
-    assert!(coverage.reseals > 0 && coverage.shredded, "and seal again, and shred");
+    assert!(coverage.reseals > 0 && coverage.shredded && coverage.has_receipts, "and seal again, and shred");
     let refused = [coverage.conflicts, coverage.repeated_keys, coverage.gaps];
     assert!(refused.iter().all(|times| *times > 0), "and are refused: {refused:?}");
 }

@@ -51,8 +51,7 @@ pub(super) async fn publish(
         let max_bytes = CHUNK_BYTES.min(target.limits.max_chunk_bytes as usize).saturating_sub(SEQUENCE_BYTES);
         (header, target, split(request.pairs, max_bytes).iter().map(|chunk| encoded(chunk).chunk).collect())
     };
-    let v1::Published { already, unchecked } =
-        publish_chunks(&member, &caller, starts, &header, &target, &chunks).await?.into();
+    let v1::Published { already, unchecked } = publish_chunks(&member, starts, &header, &target, &chunks).await?.into();
     let round_uid = if request.round_uid.is_empty() { header.uid.to_string() } else { String::new() };
     Ok(v1::PublishBatchResponse { already, unchecked, round_uid })
 }
@@ -88,7 +87,6 @@ async fn begin_encoded(
 /// Stages and commits all chunks of an upload; in one entry, if there is one chunk.
 async fn publish_chunks(
     member: &Member,
-    caller: &Caller,
     starts: &Starts,
     header: &Header,
     target: &UploadTarget,
@@ -101,7 +99,7 @@ async fn publish_chunks(
     let chunks_digest = Some(Digest(chunks_digest(chunks)));
     let content = || Some(Digest(content_digest_of_chunks(chunks)));
     let digest = target.keeps_receipts.then(content).flatten();
-    let propose = |command| starts.propose_pairs(member, caller, header.uid, command);
+    let propose = |command| starts.propose_pairs(member, header.uid, command);
     let mut mode = target.mode;
     let commit = if let [chunk] = chunks {
         let Header { uid, worker, upload } = header.clone();

@@ -114,7 +114,7 @@ mod tests {
     /// The outcome of committing an upload again; `None` if it depends on the content.
     fn outcome(scenario: &Scenario, uid: RoundUid, upload: UploadId) -> Result<Option<CommitOutcome>, Reason> {
         earlier(&scenario.state, &Header { uid, worker: worker(), upload })
-            .map(Result::err)
+            .map(|earlier| if let Earlier::Unknown(outcome) = earlier { Some(outcome) } else { None })
             .map_err(|error| error.reason())
     }
 

@@ -22,14 +22,13 @@ impl Starts {
     pub(super) async fn propose_pairs(
         &self,
         member: &Member,
-        caller: &Caller,
         uid: RoundUid,
         command: Command,
     ) -> Result<Reply, ApiError> {
         match member.propose(command.clone()).await {
             Err(ApiError::Rejected(Rejection::MustGrow { id })) => {
                 // Boxed, so that the future of a small publication stays small.
-                Box::pin(self.grow(member, caller, uid, id)).await?;
+                Box::pin(self.grow(member, uid, id)).await?;
                 member.propose(command).await
             }
             outcome => outcome,
@@ -38,10 +37,12 @@ impl Starts {
 
     /// Returns once the round is no longer small. If there is no room, and none is coming, the round fails, so that none of its
     /// workers and readers waits for ever.
-    async fn grow(&self, member: &Member, caller: &Caller, uid: RoundUid, id: RoundId) -> Result<(), ApiError> {
-        let claim = Claim { need: Need::Growth, share: caller.share_of(&id), id };
+    async fn grow(&self, member: &Member, uid: RoundUid, id: RoundId) -> Result<(), ApiError> {
+        let starter = member.consensus.state().live_round(uid).map(|round| Caller::starter_of(round.spec()));
+        let Some(starter) = starter else { return Ok(()) };
+        let claim = Claim { need: Need::Growth, share: starter.share_of(&id), id };
         let is_over = |state: &State| !state.live_round(uid).is_some_and(Round::may_grow);
-        let attempt = || self.try_to_grow(member, caller, uid, &claim);
+        let attempt = || self.try_to_grow(member, &starter, uid, &claim);
         let refusal = match self.in_line(member, || Some(claim.clone()), is_over, attempt).await {
             Err(
                 refusal @ (ApiError::Rejected(Rejection::MemoryBudgetExceeded { .. })
@@ -64,17 +65,17 @@ impl Starts {
     async fn try_to_grow(
         &self,
         member: &Member,
-        caller: &Caller,
+        starter: &Caller,
         uid: RoundUid,
         claim: &Claim,
     ) -> Result<(), ApiError> {
         // A leader that has been replaced must not judge by its own state.
         member.read_index().await?;
-        let turn = Arc::clone(self.turn_of(caller, claim.id.as_str())).lock_owned().await;
+        let turn = Arc::clone(self.turn_of(starter, claim.id.as_str())).lock_owned().await;
         let decide = |state: &State| {
             let Some(round) = state.live_round(uid).filter(|round| round.may_grow()) else { return Ok(false) };
             let bytes = state.growth_bytes(round);
-            caller.check_growth(state, &claim.id, bytes)?;
+            starter.check_growth(state, &claim.id, bytes)?;
             state.admit(&claim.id, bytes)?;
             self.check_turn(claim).map(|()| true)
         };
@@ -96,8 +97,8 @@ impl Starts {
             let state = member.consensus.state();
             // The rounds that were in the way may all have gone since the refusal.
             let is_passing = self
-                .is_room_coming(&state, now(member, &state), caller, &claim.id, &refusal)
-                .is_some_and(|is_coming| is_coming || decide(&state).is_ok());
+                .is_room_coming(&state, now(member, &state), starter, &claim.id, &refusal)
+                .is_some_and(|is_coming| is_coming || matches!(decide(&state), Ok(_) | Err(ApiError::InLine { .. })));
             if is_passing { ApiError::Passing(Box::new(refusal)) } else { refusal }
         })
     }

@@ -3,8 +3,8 @@
 //! If each refused worker came back on its own, a round would hold its place until its last worker had returned. So all calls for a
 //! round share one ticket, wait here, and go on together. Each share has a line of its own, in which growth goes ahead of starts.
 //!
-//! A call waits for a few seconds at most, since clients abandon a slow attempt. Its ticket outlasts the pause before the next one,
-//! but holds up no other round meanwhile, since that attempt may never come.
+//! A call waits for a few seconds at most, since clients abandon a slow attempt. Its ticket outlasts the pause before the next one.
+//! Only the first round in line holds up others during that pause, or they would take the room that it has been waiting for.
 
 use std::time::Duration;
 
@@ -53,6 +53,8 @@ struct Ticket {
     calls: usize,
     /// When the last of them has left.
     left_at: Instant,
+    /// Whether a call's time ran out while it was first in line.
+    keeps_turn: bool,
 }
 
 pub(super) struct Line {
@@ -70,11 +72,26 @@ impl Line {
         Self { tickets: Mutex::default(), moved: watch::Sender::new(()), max_calls: least.get() as usize / 2 }
     }
 
-    /// Whether no call of the same share waits ahead of this claim.
+    /// Whether no round of the same share waits ahead of this claim.
     pub(super) fn is_turn_of(&self, claim: &Claim) -> bool {
         let tickets = self.tickets.lock();
         let mut ahead = tickets.iter().take_while(|ticket| ticket.claim != *claim && ticket.claim.need <= claim.need);
-        !ahead.any(|ticket| ticket.calls > 0 && ticket.claim.share == claim.share)
+        !ahead.any(|ticket| ticket.holds_up_others() && ticket.claim.share == claim.share)
+    }
+
+    /// Lets others go ahead at once, since a claim has been met or refused for good.
+    pub(super) fn give_up_turn(&self, claim: impl FnOnce() -> Option<Claim>) {
+        let is_kept = self.tickets.lock().iter().any(|ticket| ticket.keeps_turn);
+        if is_kept && let Some(claim) = claim() {
+            self.keep_turn(&claim, false);
+            self.moved.send_replace(());
+        }
+    }
+
+    fn keep_turn(&self, claim: &Claim, keeps_turn: bool) {
+        if let Some(ticket) = self.tickets.lock().iter_mut().find(|ticket| ticket.claim == *claim) {
+            ticket.keeps_turn = keeps_turn;
+        }
     }
 
     pub(super) fn is_waiting_to_grow(&self, round: &Round) -> bool {
@@ -92,7 +109,10 @@ impl Line {
             None if tickets.len() >= MAX_TICKETS => return None,
             None => {
                 let position = tickets.partition_point(|ticket| ticket.claim.need <= claim.need);
-                tickets.insert(position, Ticket { claim: claim.clone(), calls: 0, left_at: Instant::now() });
+                tickets.insert(
+                    position,
+                    Ticket { claim: claim.clone(), calls: 0, left_at: Instant::now(), keeps_turn: false },
+                );
                 position
             }
         };
@@ -111,6 +131,10 @@ impl Line {
 impl Ticket {
     fn is_valid(&self) -> bool {
         self.calls > 0 || self.left_at.elapsed() < TICKET_LIFE
+    }
+
+    fn holds_up_others(&self) -> bool {
+        self.calls > 0 || (self.keeps_turn && self.is_valid())
     }
 }
 
@@ -142,9 +166,11 @@ impl Place<'_> {
             select! {
                 Ok(()) = applied.changed() => {}
                 Ok(()) = moved.changed() => {}
-                () = sleep_until(self.until) => {}
+                // Nothing signals that a ticket ahead has expired.
+                () = sleep_until(self.until.min(Instant::now() + TICKET_LIFE / 4)) => {}
             }
         }
+        self.line.keep_turn(&self.claim, self.line.is_turn_of(&self.claim));
         false
     }
 }
@@ -198,6 +224,22 @@ mod tests {
             advance(absence).await;
             let _returned = line.enter(&start("a"));
             assert_eq!((line.is_turn_of(&start("a")), line.is_turn_of(&start("b"))), (keeps_turn, !keeps_turn));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_first_in_line_holds_up_others_between_its_calls_until_it_is_served_or_stays_away() {
+        for is_served in [true, false] {
+            let line = line(100);
+            drop(line.enter(&start("large")));
+            line.keep_turn(&start("large"), true);
+            assert!(!line.is_turn_of(&start("small")));
+            if is_served {
+                line.give_up_turn(|| Some(start("large")));
+            } else {
+                advance(TICKET_LIFE).await;
+            }
+            assert!(line.is_turn_of(&start("small")));
         }
     }
 

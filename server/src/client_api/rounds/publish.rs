@@ -94,7 +94,6 @@ pub(super) async fn publish(
     let upload_state = UploadState::resume(target.next_sequence);
     let upload = PublishStream {
         member,
-        caller: caller.clone(),
         starts,
         header,
         target,
@@ -120,7 +119,6 @@ type Outcome = BoxFuture<'static, Result<Reply, ApiError>>;
 /// One stream of one upload.
 struct PublishStream {
     member: Member,
-    caller: Caller,
     starts: Starts,
     header: Header,
     target: UploadTarget,
@@ -248,8 +246,8 @@ impl PublishStream {
     fn submit(&self, append: Command) -> BoxFuture<'static, Result<Outcome, ApiError>> {
         let (member, uid) = (self.member.clone(), self.header.uid);
         if member.consensus.state().live_round(uid).is_some_and(Round::may_grow) {
-            let (caller, starts) = (self.caller.clone(), self.starts.clone());
-            return async move { Ok(ready(starts.propose_pairs(&member, &caller, uid, append).await).boxed()) }.boxed();
+            let starts = self.starts.clone();
+            return async move { Ok(ready(starts.propose_pairs(&member, uid, append).await).boxed()) }.boxed();
         }
         async move {
             let submitted = member.consensus.submit(append).await.map_err(|error| member.api_error(error))?;

@@ -94,7 +94,10 @@ impl Starts {
         loop {
             let reserved_bytes = member.consensus.state().reserved_bytes();
             let outcome = attempt().await;
-            let Err(ApiError::Passing(refusal)) = &outcome else { return outcome };
+            let Err(ApiError::Passing(refusal)) = &outcome else {
+                self.line.give_up_turn(claim);
+                return outcome;
+            };
             let lacked_room = !matches!(**refusal, ApiError::InLine { .. });
             place = place.or_else(|| self.line.enter(&claim()?));
             let Some(place) = &place else { return outcome };
@@ -208,6 +211,9 @@ impl Starts {
         }
         check_ended_rounds(state, now)?;
         self.check_turn(&claim_to_start(caller, &id))?;
+        if spec.starts_small() {
+            spec.starter_grants = caller.grants_for_growth(&id);
+        }
         Ok(Decision::Start(StartRequest { id, spec }))
     }
 

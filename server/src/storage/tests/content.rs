@@ -6,8 +6,11 @@ use raft::prelude::Entry;
 use silhouette_proto::v1::{Pair, PublishChunk};
 
 use crate::{
-    ids::{ClusterTime, InstanceId, LogIndex, MemberId, RoundUid, UploadId},
-    state::{self, ChunkKey, Command, ExpectedWorkers, Limits, MemberRecord, MemberState, RoundSpec, State},
+    ids::{ClusterTime, Digest, InstanceId, LogIndex, MemberId, RoundUid, UploadId},
+    state::{
+        self, Choices, ChunkKey, Command, EncodingOutcome, ExpectedWorkers, Limits, MemberRecord, MemberState,
+        RoundSpec, Seeds, State,
+    },
 };
 
 /// Part of a published key.
@@ -87,7 +90,32 @@ pub(super) fn round_secret_in_the_clear(state: &State) -> Vec<u8> {
     rmp_serde::to_vec_named(&state.round(uid(1)).unwrap().secret).unwrap()
 }
 
-/// The same state after the round was deleted and shredded.
+/// A state whose round 1 is Ready, and has only this receipt left of its publication.
+pub(super) fn state_with_receipt(receipt: Digest) -> State {
+    let spec = RoundSpec::new(ExpectedWorkers::Count(1), &Limits::default());
+    let (uid, member) = (uid(1), MemberId(1));
+    let outcome = EncodingOutcome::Encoded { input: Digest([1; 32]), encoding: Digest([2; 32]), hint: Digest([3; 32]) };
+    state_of(vec![
+        Command::StartRound {
+            uid,
+            id: "round-1".parse().unwrap(),
+            spec: RoundSpec { choices: Some(Choices::default()), ..spec },
+        },
+        Command::Publish {
+            uid,
+            worker: "worker".parse().unwrap(),
+            upload: UploadId([1; 16]),
+            pairs: chunk(),
+            seeds: Seeds::from_bytes(&[[4; 32], [5; 32]]),
+            digest: Some(receipt),
+        },
+        Command::ReportEncoding { uid, reseal: 0, member, outcome },
+        Command::ReportHeld { uid, member },
+        Command::Shred { uid },
+    ])
+}
+
+/// [`state_with_secret`] after the round was deleted and shredded.
 pub(super) fn state_after_shred() -> State {
     state_of(vec![start(1), command(1), Command::DeleteRound { uid: uid(1) }, Command::Shred { uid: uid(1) }])
 }

@@ -7,6 +7,12 @@ use silhouette_tests::documentation::page::Page;
 /// A figure has two digits, so 1.0 stands for up to 1.05.
 const ROUNDING: f64 = 0.05;
 
+/// A number of keys, and further flags of `round get`.
+type Lookup = (u32, &'static [&'static str]);
+
+/// It sends the same requests as a library's `get`.
+const GET: Lookup = (1, &["--lookups=1"]);
+
 /// The cells of the rows in a generated table, without its titles.
 fn rows(page: &str, table: &str) -> Result<Vec<Vec<String>>> {
     let text = Page::named(page)?.text;
@@ -28,7 +34,7 @@ async fn publish(control: &Control, round: &str, cell: &str) -> Result<()> {
 }
 
 /// Compares a figure with all bytes that a new client sends and receives for this many keys.
-async fn expect_traffic(cluster: &Cluster, round: &str, keys: u32, figure: &str) -> Result<()> {
+async fn expect_traffic(cluster: &Cluster, round: &str, (keys, flags): Lookup, figure: &str) -> Result<()> {
     let published = match figure.split_once(' ') {
         Some((number, "KB")) => number.parse::<f64>()? * 1e3,
         Some((number, "MB")) => number.parse::<f64>()? * 1e6,
@@ -37,7 +43,8 @@ async fn expect_traffic(cluster: &Cluster, round: &str, keys: u32, figure: &str)
     let link = SlowLink::new(SlowLink::UNLIMITED);
     let reader = Control::new(vec![link.to(cluster.node(0).addresses().client).await?]);
     let input: String = (0..keys).map(|key| key.to_string() + "\n").collect();
-    let outcome = reader.run_with_input(&["round", "get", round, "--from=-", "--no-discovery"], &input).await?;
+    let get = [&["round", "get", round, "--from=-", "--no-discovery"], flags].concat();
+    let outcome = reader.run_with_input(&get, &input).await?;
     ensure!(outcome.stdout.contains("12345678"), "{outcome:?}");
     let counted = (link.bytes_sent() + link.bytes_received()) as f64;
     ensure!((counted / published - 1.0).abs() <= ROUNDING, "{keys} keys take {counted} bytes, not {figure}");
@@ -45,15 +52,14 @@ async fn expect_traffic(cluster: &Cluster, round: &str, keys: u32, figure: &str)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_first_lookup_takes_the_traffic_that_the_readme_gives_for_its_flags() -> Result<()> {
+async fn a_first_lookup_takes_the_traffic_that_the_readme_gives() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let mut lookups = rows("README.md", "figures")?;
     lookups.retain(|row| row[0].starts_with("traffic of a first private lookup"));
-    ensure!(lookups.len() == 2 && !lookups[0][0].contains('`'), "expected a default and a tuned round: {lookups:?}");
-    for (round, row) in ["default", "tuned"].into_iter().zip(lookups) {
-        publish(&cluster.control(), round, &row[0]).await?;
-        expect_traffic(&cluster, round, 1, &row[1]).await.context(row[0].clone())?;
-    }
+    let [row] = &lookups[..] else { bail!("expected one row: {lookups:?}") };
+    // A million values of 8 bytes get this table without flags; see the system test `the_layout_follows_the_content`.
+    publish(&cluster.control(), "default", "`--max-value-bytes 8`").await?;
+    expect_traffic(&cluster, "default", GET, &row[1]).await?;
     cluster.passed();
     Ok(())
 }
@@ -66,8 +72,10 @@ async fn each_flag_saves_the_traffic_that_the_guide_promises() -> Result<()> {
     for (number, row) in tunings.iter().enumerate() {
         let round = format!("tuning-{number}");
         publish(&cluster.control(), &round, &row[0]).await?;
-        for (keys, figure) in [1, 10, 100, 1_000].into_iter().zip(&row[1..]) {
-            expect_traffic(&cluster, &round, keys, figure).await.context(row[0].clone())?;
+        let lookups: [Lookup; 5] = [(1, &[]), (10, &[]), (100, &[]), (1_000, &[]), GET];
+        assert_eq!(row.len(), 1 + lookups.len());
+        for (lookup, figure) in lookups.into_iter().zip(&row[1..]) {
+            expect_traffic(&cluster, &round, lookup, figure).await.context(row[0].clone())?;
         }
     }
     cluster.passed();

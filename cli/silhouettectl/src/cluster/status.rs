@@ -13,7 +13,6 @@ use futures::future::join;
 use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_client::{ChainLink, CheckReason, Client, Error, MemberId, NodeStatus, Reason};
-use silhouette_proto::MINIMUM_VERSION;
 use silhouette_tls::Life;
 use tokio::time::timeout;
 
@@ -112,7 +111,7 @@ impl Status {
         if status.nodes.iter().any(|node| node.ready) {
             status.findings.extend(check_lists(session, &client).await);
         }
-        if let Some(note) = configuration.as_ref().and_then(way_back) {
+        if let Some(note) = configuration.as_ref().and_then(findings::way_back) {
             session.terminal.report_step(format_args!("note: {note}"));
         }
         match session.show(&status) {
@@ -121,18 +120,6 @@ impl Status {
             _ => Ok(status.exit()),
         }
     }
-}
-
-/// Says that nodes can still be downgraded, while the leader waits before it raises the version. That is not a problem.
-fn way_back(known: &ConfigurationDocument) -> Option<String> {
-    let (version, upgrade) = (known.version, known.upgrade.as_ref()?);
-    (version >= MINIMUM_VERSION && upgrade.waits_for.is_empty()).then(|| {
-        format!(
-            "the cluster has version {version}, so its nodes can still go back to the earlier release. The leader raises it to {} \
-             after upgrade.delay, by default an hour; `silhouettectl cluster upgrade` does so now",
-            upgrade.version
-        )
-    })
 }
 
 /// The warnings about lists. If the series cannot be listed, as with the role operator, it says so on standard error.
@@ -525,10 +512,10 @@ ENDPOINT         MEMBER   VERSION   DISK      ROLE     TERM     INDEX    APPLIED
     fn the_way_back_is_mentioned_while_the_leader_waits_to_raise_the_version() {
         let note = |waits_for| {
             let upgrade = Some(crate::cluster::members::UpgradeDocument { version: 8, waits_for });
-            way_back(&ConfigurationDocument { upgrade, ..two_voters() })
+            findings::way_back(&ConfigurationDocument { upgrade, ..two_voters() })
         };
         assert!(note(vec![]).is_some_and(|note| note.contains("can still go back") && note.contains("raises it to 8")));
-        assert_eq!((note(vec![2]), way_back(&two_voters())), (None, None));
+        assert_eq!((note(vec![2]), findings::way_back(&two_voters())), (None, None));
     }
 
     #[test]

@@ -10,6 +10,7 @@ mod member;
 mod node;
 
 use anstyle::{AnsiColor, Style};
+pub(super) use cluster::way_back;
 pub(super) use lists::expiring_lists;
 use serde::Serialize;
 

@@ -6,7 +6,7 @@ use silhouette_proto::MINIMUM_VERSION;
 
 use super::{Evidence, Finding, Severity, list};
 use crate::cluster::{
-    members::MemberDocument,
+    members::{ConfigurationDocument, MemberDocument},
     status::{Answer, Node},
 };
 
@@ -464,6 +464,18 @@ fn versions(evidence: &Evidence<'_>) -> Option<Finding> {
 /// The program versions that the nodes run.
 fn running<'a>(evidence: &Evidence<'a>) -> BTreeSet<&'a str> {
     evidence.answers().map(|(_, answer)| answer.version.as_str()).collect()
+}
+
+/// Says that nodes can still be downgraded, while the leader waits before it raises the version. That is not a problem.
+pub(crate) fn way_back(known: &ConfigurationDocument) -> Option<String> {
+    let (version, upgrade) = (known.version, known.upgrade.as_ref()?);
+    (version >= MINIMUM_VERSION && upgrade.waits_for.is_empty()).then(|| {
+        format!(
+            "the cluster has version {version}, so its nodes can still go back to the earlier release. The leader raises it to {} \
+             after upgrade.delay, by default an hour; `silhouettectl cluster upgrade` does so now",
+            upgrade.version
+        )
+    })
 }
 
 /// From the minimum version on, waiting for the next one is normal, and only gets a note.

@@ -33,13 +33,21 @@ pub struct Desired {
     /// `silhouette.dev/pause-reconciliation`: whether nothing may be changed.
     pub paused: bool,
     /// `silhouette.dev/replace-member`: this member's volume is permanently lost and may be replaced.
-    pub replace_member: Option<MemberId>,
+    pub replace_member: Option<LostMember>,
     /// `silhouette.dev/start-again-without`: the data of this cluster is lost, and a new one may be founded.
     pub start_again_without: Option<ClusterId>,
     /// Whether nodes accept plaintext beside TLS; `None` means that they have no TLS.
     pub tls: Option<Plaintext>,
     /// The limits of rounds that the spec sets, by their names in the nodes' configuration.
     pub limits: BTreeMap<String, u64>,
+}
+
+/// A member that the user has declared lost, as `CLUSTER-ID/NUMBER` or `NUMBER`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostMember {
+    /// `None` means whichever cluster the resource has.
+    pub cluster: Option<ClusterId>,
+    pub member: MemberId,
 }
 
 impl Desired {
@@ -99,9 +107,11 @@ impl SilhouetteCluster {
         Ok(paused.unwrap_or_default())
     }
 
-    fn replace_member(&self) -> Result<Option<MemberId>, InvalidAnnotation> {
-        self.parse(REPLACE_MEMBER, "a member's number from status.members", |value| {
-            value.parse().ok().filter(|number| *number > 0).map(MemberId)
+    fn replace_member(&self) -> Result<Option<LostMember>, InvalidAnnotation> {
+        self.parse(REPLACE_MEMBER, "status.clusterId, a slash, and a member's number from status.members", |value| {
+            let (cluster, number) = value.split_once('/').map_or((None, value), |(id, number)| (Some(id), number));
+            let member = number.parse().ok().filter(|number| *number > 0 && cluster != Some("")).map(MemberId)?;
+            Some(LostMember { cluster: cluster.map(ClusterId::from), member })
         })
     }
 
@@ -179,12 +189,14 @@ mod tests {
             spreads_over_zones: false,
             hibernated: false,
             paused: false,
-            replace_member: Some(MemberId(7)),
+            replace_member: Some(LostMember { cluster: None, member: MemberId(7) }),
             start_again_without: None,
             tls: None,
             limits: [].into(),
         };
         assert_eq!(desired, expected);
+        let desired = annotated(REPLACE_MEMBER, "c1/7").desired().expect("c1 is an id");
+        assert_eq!(desired.replace_member, Some(LostMember { cluster: Some("c1".into()), member: MemberId(7) }));
         let desired = annotated(START_AGAIN_WITHOUT, "c1").desired().expect("c1 is an id");
         assert_eq!(desired.start_again_without, Some("c1".into()));
         assert!(annotated(PAUSE, "true").desired().expect("it is paused").paused);
@@ -193,9 +205,13 @@ mod tests {
 
     #[test]
     fn an_invalid_value_is_reported_with_its_name() {
-        for (name, value) in
-            [(REPLACE_MEMBER, "0"), (REPLACE_MEMBER, "demo-1"), (START_AGAIN_WITHOUT, ""), (PAUSE, "yes")]
-        {
+        for (name, value) in [
+            (REPLACE_MEMBER, "0"),
+            (REPLACE_MEMBER, "/3"),
+            (REPLACE_MEMBER, "demo-1"),
+            (START_AGAIN_WITHOUT, ""),
+            (PAUSE, "yes"),
+        ] {
             let refusal = annotated(name, value).desired().expect_err(value);
             assert_eq!((refusal.name, refusal.value.as_str()), (name, value));
         }

@@ -60,8 +60,8 @@ pub async fn carry_out(context: &Context, cluster: &SilhouetteCluster, action: &
         Action::ReleaseReplicas { seen, .. } => objects()?.release_replicas(seen).await,
         Action::SetBudget { min_available, seen } => objects()?.set_budget(*min_available, seen.as_ref()).await,
         Action::ReleaseBudget { seen, .. } => objects()?.release_budget(seen).await,
-        Action::AnnotateClaim { ordinal, claim: uid, seen, cluster, member } => {
-            claims().annotate(&claim(*ordinal), (uid, seen), (cluster, *member)).await
+        Action::AnnotateClaim { ordinal, claim: uid, seen, cluster, member, index } => {
+            claims().annotate(&claim(*ordinal), (uid, seen), (cluster, *member, *index)).await
         }
         Action::GrowClaim { ordinal, claim: uid, seen, bytes } => {
             claims().grow(&claim(*ordinal), (uid, seen), *bytes).await
@@ -212,11 +212,12 @@ impl<'a> Claims<'a> {
         &self,
         name: &str,
         version: ClaimVersion<'_>,
-        (cluster, member): (&ClusterId, MemberId),
+        (cluster, member, index): (&ClusterId, MemberId, Option<ConfigurationIndex>),
     ) -> Result<(), Error> {
         let annotations = json!({
             labels::CLUSTER_ID: cluster.0,
             labels::MEMBER_ID: member.to_string(),
+            labels::CONFIGURATION_INDEX: index.map(|index| index.to_string()),
             labels::RELEASED: null,
         });
         self.write(name, version, &annotations).await

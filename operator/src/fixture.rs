@@ -6,13 +6,14 @@ use silhouette_proto::v1::CheckReason;
 
 use crate::{
     api::Plaintext,
-    desired::Desired,
+    desired::{Desired, LostMember},
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Revision, Uid},
     observed::{
         Answer, BudgetSeen, ClaimSeen, ClusterSeen, Container, FilesSeen, Fingerprint, MemberSeen, NodeSeen, NodeTls,
         Observed, PodSeen, PodTls, Replica, Role, SetSeen, SourceSeen, TlsSeen, Validity, VolumeSeen,
     },
     plan::{Plan, plan},
+    status::{ConditionKind, Conditions},
 };
 
 /// The template revision of the StatefulSet and the pods of a [`Demo`].
@@ -181,6 +182,11 @@ impl Demo {
         self.pod(ordinal).ready = false;
     }
 
+    /// Does what `kubectl silhouette replace` does.
+    pub(crate) fn declare_lost(&mut self, id: u64) {
+        self.desired.replace_member = Some(LostMember { cluster: Some(Self::id()), member: MemberId(id) });
+    }
+
     /// Makes a member silent.
     pub(crate) fn silence(&mut self, id: u64) {
         let member = self.member(id);
@@ -239,6 +245,13 @@ impl Demo {
 
     pub(crate) fn plan(&self) -> Plan {
         plan(&self.desired, &self.observed)
+    }
+
+    /// The reason and message of `Stalled`.
+    pub(crate) fn stalled(&self) -> String {
+        let conditions = Conditions::derive(&self.desired, &self.observed, &self.plan());
+        let stalled = conditions.get(ConditionKind::Stalled);
+        format!("{}: {}", stalled.reason, stalled.message)
     }
 
     /// The step that would be carried out, as displayed.
@@ -301,6 +314,7 @@ fn claim(ordinal: u32) -> ClaimSeen {
         version: ResourceVersion(format!("v{ordinal}")),
         cluster: None,
         member: None,
+        index: None,
         released: false,
         terminating: false,
         volume: VolumeSeen { requested: Some(VOLUME_BYTES), capacity: Some(VOLUME_BYTES), ..VolumeSeen::default() },

@@ -95,6 +95,9 @@ pub const CLUSTER_ID: &str = "silhouette.dev/cluster-id";
 /// On a claim: the member whose data it holds. A cache.
 pub const MEMBER_ID: &str = "silhouette.dev/member-id";
 
+/// On a claim: the index of a configuration that had its member. A leader that is no further has not removed that member.
+pub const CONFIGURATION_INDEX: &str = "silhouette.dev/configuration-index";
+
 /// On a claim: the size that the operator last asked for. It lowers only its own requests.
 pub const REQUESTED_SIZE: &str = "silhouette.dev/requested-size";
 

@@ -118,6 +118,7 @@ fn observe(
         if let Some(answer) = members::answer(report) {
             let replica = by_ordinal.entry(*ordinal).or_default();
             (replica.answer, replica.health) = (answer, health::health(report));
+            replica.index = members::own_index(report);
             replica.version = members::version(&report.identity);
             replica.latest_cluster_version = Some(report.identity.latest_cluster_version);
         }

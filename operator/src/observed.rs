@@ -194,6 +194,8 @@ pub struct Replica {
     pub claim: Option<ClaimSeen>,
     /// The answer of the pod's node.
     pub answer: Answer,
+    /// The index of the node's own configuration, if that has the node as a learner or voter.
+    pub index: Option<ConfigurationIndex>,
     /// What the node reports about its own condition.
     pub health: NodeHealth,
     /// The Silhouette version that the node reports.
@@ -267,6 +269,8 @@ pub struct ClaimSeen {
     pub cluster: Option<ClusterId>,
     /// `silhouette.dev/member-id`: the member whose data the claim holds. A cache.
     pub member: Option<MemberId>,
+    /// `silhouette.dev/configuration-index`: a configuration that had this member.
+    pub index: Option<ConfigurationIndex>,
     /// `silhouette.dev/released`: the claim was found to be unused, and will be deleted if another observation confirms
     /// it.
     pub released: bool,

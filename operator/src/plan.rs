@@ -8,6 +8,7 @@ mod concerns;
 mod explanations;
 mod guards;
 mod releases;
+mod restores;
 mod situation;
 mod step;
 
@@ -80,6 +81,10 @@ pub enum BlockerCode {
     ClusterIdConflict,
     /// A cluster is on record, but every disk is empty.
     DataLost,
+    /// An annotation names a member, but not its cluster.
+    InvalidAnnotation,
+    /// A volume may hold writes that the leader does not have.
+    NewerVolume,
     /// A node has not answered.
     NodeSilent,
     NoLeader,
@@ -122,6 +127,8 @@ impl BlockerCode {
             Self::Paused => "Paused",
             Self::ClusterIdConflict => "ClusterIdConflict",
             Self::DataLost => "DataLost",
+            Self::InvalidAnnotation => "InvalidAnnotation",
+            Self::NewerVolume => "NewerVolume",
             Self::NodeSilent => "NodeSilent",
             Self::NoLeader => "NoLeader",
             Self::ChangeInFlight => "ChangeInFlight",

@@ -126,8 +126,9 @@ fn write_annotations(page: &mut String) {
     page.push_str("| Annotation | Value | Effect |\n|---|---|---|\n");
     writeln!(
         page,
-        "| `{REPLACE_MEMBER}` | A member's number from `status.members` | Confirms that the member's volume is \
-         permanently lost; the operator may replace it |"
+        "| `{REPLACE_MEMBER}` | `status.clusterId`, a slash, and a member's number from `status.members` | Confirms that \
+         the member's volume is permanently lost; the operator may replace it. A number alone works too, but no new cluster is \
+         created while one is set |"
     )
     .ok();
     writeln!(

@@ -10,7 +10,11 @@ use serde_json::{Value, json};
 use silhouette_proto::Reason;
 
 use super::{Claims, Error, Outcome};
-use crate::{ids::MemberId, mock_api_server::MockApiServer, nodes::NodeError};
+use crate::{
+    ids::{ConfigurationIndex, MemberId},
+    mock_api_server::MockApiServer,
+    nodes::NodeError,
+};
 
 fn pod(uid: &str) -> Value {
     json!({ "metadata": { "name": "demo-1", "uid": uid, "resourceVersion": "7" } })
@@ -98,7 +102,10 @@ async fn changes_to_claims_name_the_observed_version() {
     let api_server = api_server.answers(200, ours).answers(200, success());
     let (claims, uid, seen) = (Claims::new(&api_server.client(), "ns", "demo"), "c1".into(), "7".into());
     let cluster = "c0ffee".into();
-    claims.annotate("data-demo-1", (&uid, &seen), (&cluster, MemberId(3))).await.expect("annotated");
+    claims
+        .annotate("data-demo-1", (&uid, &seen), (&cluster, MemberId(3), Some(ConfigurationIndex(12))))
+        .await
+        .expect("annotated");
     claims.release("data-demo-1", (&uid, &seen)).await.expect("released");
     claims.delete("data-demo-1", (&uid, &seen)).await.expect("deleted");
     let sent = api_server.sent();
@@ -106,6 +113,7 @@ async fn changes_to_claims_name_the_observed_version() {
         sent[0].body,
         json!({ "metadata": { "uid": "c1", "resourceVersion": "7", "annotations": {
             "silhouette.dev/cluster-id": "c0ffee", "silhouette.dev/member-id": "3", "silhouette.dev/released": null,
+            "silhouette.dev/configuration-index": "12",
         } } })
     );
     assert_eq!(

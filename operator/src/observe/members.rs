@@ -152,6 +152,11 @@ pub(super) fn answer(report: &NodeReport) -> Option<Answer> {
     }
 }
 
+/// The index of the node's configuration, if that has the node as a learner or voter.
+pub(super) fn own_index(report: &NodeReport) -> Option<ConfigurationIndex> {
+    MemberView::of(report).map(|view| ConfigurationIndex(view.configuration.conf_index))
+}
+
 /// Whether the answer comes from this pod's node, and not from one that was assigned the address of a deleted pod.
 pub(super) fn is_of_pod(identity: &Identity, namespace: &str, pod: &str) -> bool {
     identity.name == pod && is_address_of_pod(identity.addresses.as_ref(), namespace, pod)

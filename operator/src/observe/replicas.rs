@@ -14,7 +14,7 @@ use kube::ResourceExt as _;
 
 use crate::{
     api::ByteQuantity,
-    ids::{ClusterId, MemberId, Ordinal, ResourceVersion, Revision, Uid},
+    ids::{ClusterId, ConfigurationIndex, MemberId, Ordinal, ResourceVersion, Revision, Uid},
     labels, migration,
     observed::{ClaimSeen, Container, NodeSeen, PodSeen, VolumeSeen},
     resources,
@@ -145,6 +145,7 @@ pub(super) fn claim_seen(claim: &PersistentVolumeClaim) -> ClaimSeen {
         version: ResourceVersion(claim.resource_version().unwrap_or_default()),
         cluster: annotation(labels::CLUSTER_ID).map(ClusterId::from),
         member: annotation(labels::MEMBER_ID).and_then(|member| member.parse().ok()).map(MemberId),
+        index: annotation(labels::CONFIGURATION_INDEX).and_then(|index| index.parse().ok()).map(ConfigurationIndex),
         released: is_released(annotations),
         terminating: claim.metadata.deletion_timestamp.is_some(),
         volume: volume_seen(claim),

@@ -103,12 +103,14 @@ fn remember(situation: &Situation<'_>) -> Vec<Step> {
                 |seen: &MemberSeen| situation.is_fenced(seen) && is_given_up(situation, Some(seen.id));
             let is_still_needed = claim.released && !moves && seen.is_some_and(|seen| !is_to_be_replaced(seen));
             (!is_recorded || is_still_needed).then(|| {
+                let listing = situation.observed.cluster.as_ref().filter(|view| view.member(*member).is_some());
                 let action = Action::AnnotateClaim {
                     ordinal: *ordinal,
                     claim: claim.uid.clone(),
                     seen: claim.version.clone(),
                     cluster: cluster.clone(),
                     member: *member,
+                    index: listing.map(|view| view.index).or(claim.index.filter(|_| is_recorded)),
                 };
                 Step::new(action, format!("its claim holds the data of member {member} of cluster {cluster}"))
             })
@@ -118,7 +120,7 @@ fn remember(situation: &Situation<'_>) -> Vec<Step> {
 
 /// Whether the user declared this member lost.
 fn is_given_up(situation: &Situation<'_>, member: Option<MemberId>) -> bool {
-    member.is_some() && situation.desired.replace_member == member
+    member.is_some() && situation.member_to_replace() == member
 }
 
 /// Founds a cluster on the first node, if its disk is empty, and no node belongs to a cluster or is too old.
@@ -321,7 +323,7 @@ fn clear_replica(situation: &Situation<'_>, cluster: &ClusterSeen, ordinal: Ordi
         return release_or_delete(ordinal, claim, "it was released".to_owned());
     }
     let removed = replica.answer.member().filter(|member| cluster.member(*member).is_none())?;
-    release_or_delete(ordinal, claim, format!("its disk belongs to member {removed}, which was removed"))
+    release_or_delete(ordinal, claim, format!("its disk belongs to member {removed}, which is not in the cluster"))
 }
 
 /// Whether a learner will never become a voter: the spec does not ask for its ordinal, its disk was replaced or is

@@ -67,8 +67,7 @@ impl Situation<'_> {
             return self.ahead_of_leader(member.ordinal).or_else(|| self.disk_faults());
         }
         if let Some(fence) = &health.fence {
-            let remedy =
-                format!("to replace it, annotate the resource with silhouette.dev/replace-member={}", member.id);
+            let remedy = format!("to replace it, run `kubectl silhouette replace {} {}`", self.desired.name, member.id);
             return Some(format!("{name} is fenced: {fence}; {}", self.if_led(remedy)));
         }
         health.unmet.as_ref().map(|unmet| format!("{name} is not Ready: it {unmet}"))
@@ -109,7 +108,8 @@ impl Situation<'_> {
     fn how_to_give_up(&self, ordinal: Ordinal) -> Option<String> {
         let member = self.observed.answer(ordinal).member()?;
         Some(self.if_led(format!(
-            "to give up its newer writes, annotate the resource with silhouette.dev/replace-member={member}"
+            "to give up its newer writes, run `kubectl silhouette replace {} {member}`",
+            self.desired.name
         )))
     }
 

@@ -194,7 +194,8 @@ fn new_replicas_are_empty(situation: &Situation<'_>, action: &Action) -> Option<
     let (Action::ApplySet { replicas, .. }, Some(set)) = (action, &situation.observed.set) else { return None };
     situation.led().filter(|_| set.replicas < *replicas)?;
     let added = situation.observed.replicas.range(Ordinal(set.replicas)..Ordinal(*replicas));
-    let (ordinal, _) = added.into_iter().find(|(ordinal, replica)| {
+    let mut added = added.filter(|(ordinal, _)| situation.newer_volumes().all(|(newer, _)| newer != **ordinal));
+    let (ordinal, _) = added.find(|(ordinal, replica)| {
         replica.claim.is_some() && situation.observed.member(**ordinal).is_none_or(|member| !member.takes_part())
     })?;
     let message = format!(
@@ -207,6 +208,9 @@ fn new_replicas_are_empty(situation: &Situation<'_>, action: &Action) -> Option<
 /// A claim may be deleted only if its member was removed, or if the user declared the member lost and it is silent.
 /// Claims that move to another class have a rule of their own, and those that have never had a volume need none.
 fn the_claim_is_unused(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+    if let Some(blocker) = newer_volumes_are_kept(situation, action) {
+        return Some(blocker);
+    }
     let (Action::ReleaseClaim { ordinal, claim, .. } | Action::DeleteClaim { ordinal, claim, .. }) = action else {
         return None;
     };
@@ -224,11 +228,25 @@ fn the_claim_is_unused(situation: &Situation<'_>, action: &Action) -> Option<Blo
         })
     };
     let owner = situation.owners(cluster, *ordinal).into_iter().find(|owner| !is_given_up(owner))?;
-    if situation.desired.replace_member == Some(owner.id) && !owner.silent && !situation.is_fenced(owner) {
+    if situation.member_to_replace() == Some(owner.id) && !owner.silent && !situation.is_fenced(owner) {
         return Some(members::member_active(owner));
     }
     let message = format!("it may hold the data of member {}, which is still in the cluster", owner.id);
     Some(Blocker::new(BlockerCode::ClaimInUse, message))
+}
+
+/// While a volume may be newer than the leader's, no claim is deleted. No member changes either: the leader would reuse
+/// the volume's member number, or overtake its configuration, and the volume would then look like a removed member's.
+fn newer_volumes_are_kept(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+    let endangers = matches!(
+        action,
+        Action::ReleaseClaim { .. }
+            | Action::DeleteClaim { .. }
+            | Action::Allocate { .. }
+            | Action::ChangeMembers { .. }
+    );
+    let message = endangers.then(|| situation.newer_volume()).flatten()?;
+    Some(Blocker::new(BlockerCode::NewerVolume, message))
 }
 
 /// A healthy voter gives up its volume only while all others have the data, and keep them.
@@ -244,9 +262,19 @@ fn disks_belong_to_one_cluster(situation: &Situation<'_>, _: &Action) -> Option<
     Some(Blocker::new(BlockerCode::ClusterIdConflict, situation.conflict(ids)))
 }
 
-/// While a cluster is on record, no new one is founded: its disks may come back.
+/// While a cluster is on record, no new one is founded: its disks may come back. The same holds while one of its members is
+/// declared lost by its number alone, since a new cluster uses that number again.
 fn no_cluster_is_on_record(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
-    let (Action::Bootstrap { .. }, Some(id)) = (action, situation.identity.cluster()) else { return None };
+    let Action::Bootstrap { .. } = action else { return None };
+    let Some(id) = situation.identity.cluster() else {
+        let message = format!(
+            "silhouette.dev/replace-member={} would give up a member of the new cluster; remove it with `kubectl annotate \
+             slc {} silhouette.dev/replace-member-`",
+            situation.member_to_replace()?,
+            situation.desired.name
+        );
+        return Some(Blocker::new(BlockerCode::InvalidAnnotation, message));
+    };
     let message = match &situation.identity {
         Identity::DataLost(_) => format!(
             "cluster {id} is on record, but every disk is empty; to start again without its data, annotate the \

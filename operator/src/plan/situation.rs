@@ -101,10 +101,16 @@ impl<'a> Situation<'a> {
         is_itself && self.health(member.ordinal).is_some_and(|health| health.fence.is_some())
     }
 
+    /// The member that the user declared lost, unless that was one of another cluster.
+    pub(super) fn member_to_replace(&self) -> Option<MemberId> {
+        let lost = self.desired.replace_member.as_ref()?;
+        lost.cluster.as_ref().is_none_or(|id| Some(id) == self.identity.cluster()).then_some(lost.member)
+    }
+
     /// The member that the user declared lost, if the leader has not heard from it for long either or it is fenced, and
     /// a majority of voters is healthy without it, on disks that are kept.
     pub(super) fn given_up(&self, cluster: &'a ClusterSeen) -> Option<&'a MemberSeen> {
-        let lost = cluster.member(self.desired.replace_member?).filter(|lost| lost.silent || self.is_fenced(lost))?;
+        let lost = cluster.member(self.member_to_replace()?).filter(|lost| lost.silent || self.is_fenced(lost))?;
         let counts =
             |voter: &&MemberSeen| voter.id != lost.id && self.is_healthy(voter) && self.disk_stays(voter.ordinal);
         (cluster.voters().filter(counts).count() * 2 > cluster.voters().count()).then_some(lost)
@@ -167,9 +173,9 @@ impl<'a> Situation<'a> {
         pods.filter(move |(ordinal, pod)| pod.ready && !votes(*ordinal)).map(|(ordinal, _)| ordinal)
     }
 
-    /// The number of pods that the StatefulSet needs to include every possible member. With a leader, its list of
-    /// members decides. Without one, all pods that the StatefulSet asks for count, too; and if no member answers at
-    /// all, all claims.
+    /// The number of pods that the StatefulSet needs to include every possible member. With a leader, those are its
+    /// members and the volumes that are newer. Without one, all pods that the StatefulSet asks for count, too; and if no
+    /// member answers at all, all claims.
     pub(super) fn replicas_in_use(&self) -> u32 {
         let observed = self.observed;
         let members =
@@ -177,7 +183,9 @@ impl<'a> Situation<'a> {
         let members = members.max().unwrap_or(0);
         let set_size = observed.set.as_ref().map_or(0, |set| set.replicas);
         match &observed.cluster {
-            Some(cluster) if cluster.leader.is_some() => members,
+            Some(cluster) if cluster.leader.is_some() => {
+                self.newer_volumes().map(|(ordinal, _)| ordinal.replicas_needed()).fold(members, u32::max)
+            }
             Some(_) => members.max(set_size),
             None => {
                 // A claim that is being deleted stays while a pod uses it, perhaps a voter's.

@@ -66,6 +66,8 @@ pub enum Action {
         seen: ResourceVersion,
         cluster: ClusterId,
         member: MemberId,
+        /// A configuration that has the member, if one is known.
+        index: Option<ConfigurationIndex>,
     },
     /// Found a cluster on a node whose disk is empty.
     Bootstrap {

@@ -6,6 +6,7 @@ mod hibernate;
 mod identity;
 mod objects;
 mod replace;
+mod restore;
 mod roll;
 mod shrink;
 mod tls;

@@ -29,12 +29,13 @@ pub(super) fn stalled(situation: &Situation<'_>, plan: &Plan) -> Option<Explanat
         Identity::Known(_) => {
             let last_disk = || if plan.next().is_none() { blocker(BlockerCode::LastDisk) } else { None };
             copied_volumes(situation)
+                .or_else(|| Some((BlockerCode::NewerVolume.as_str(), situation.newer_volume()?)))
                 .or_else(|| quorum_lost(situation))
                 .or_else(|| disks_failed(situation))
                 .or_else(last_disk)
                 .or_else(|| image_too_old(situation))
         }
-        Identity::Unknown => image_too_old(situation),
+        Identity::Unknown => blocker(BlockerCode::InvalidAnnotation).or_else(|| image_too_old(situation)),
     }
 }
 

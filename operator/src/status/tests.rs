@@ -336,7 +336,7 @@ fn a_member_that_is_ahead_of_its_leader_is_named_with_the_next_steps() {
     let degraded = shown(&demo, ConditionKind::Degraded);
     let expected =
         "Degraded=True StorageFailed: 2 of 3 voters ready; demo-2 has stopped because it is ahead of its leader";
-    assert!(degraded.starts_with(expected) && degraded.ends_with("silhouette.dev/replace-member=3"), "{degraded}");
+    assert!(degraded.starts_with(expected) && degraded.ends_with("`kubectl silhouette replace demo 3`"), "{degraded}");
 
     demo.stop_ahead_of_leader(1);
     (demo.pod(1).stuck, demo.pod(2).stuck) = (true, true);
@@ -346,7 +346,7 @@ fn a_member_that_is_ahead_of_its_leader_is_named_with_the_next_steps() {
 }
 
 #[test]
-fn a_fenced_member_is_named_with_the_annotation_that_replaces_it() {
+fn a_fenced_member_is_named_with_the_command_that_replaces_it() {
     let mut demo = Demo::settled(3);
     demo.pod(0).ready = false;
     demo.replica(1).health.fence = Some("its pairs of round r1 differ from those that a majority encoded".to_owned());
@@ -354,7 +354,7 @@ fn a_fenced_member_is_named_with_the_annotation_that_replaces_it() {
     assert_eq!(
         shown(&demo, ConditionKind::Degraded),
         "Degraded=True MemberFenced: 1 of 3 voters ready; demo-1 is fenced: its pairs of round r1 differ from those \
-         that a majority encoded; to replace it, annotate the resource with silhouette.dev/replace-member=2"
+         that a majority encoded; to replace it, run `kubectl silhouette replace demo 2`"
     );
 }
 

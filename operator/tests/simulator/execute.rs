@@ -46,7 +46,7 @@ fn execute(world: &mut World, action: &Action, observation: Observation) -> Step
         Action::SetBudget { min_available, seen } => {
             set_budget(world, *min_available, seen.as_ref().map(|seen| seen.0.as_str()), observation)
         }
-        Action::AnnotateClaim { ordinal, claim, seen, cluster, member } => {
+        Action::AnnotateClaim { ordinal, claim, seen, cluster, member, .. } => {
             Ok(write_claim(world, ordinal.0, &claim.0, &seen.0).map(|present| {
                 (present.cluster, present.member) = (Some(cluster.0.clone()), Some(member.0));
                 (present.released, present.given_up) = (false, false);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use silhouette_operator::{
-    desired::Desired,
+    desired::{Desired, LostMember},
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Revision, Uid},
     observed::{
         Answer, BudgetSeen, Child, ClaimSeen, ClusterSeen, Container, MemberSeen, NodeSeen, Observed, PodSeen, Replica,
@@ -28,7 +28,7 @@ pub(crate) fn desired(world: &World) -> Desired {
         spreads_over_zones: false,
         hibernated: resource.hibernated,
         paused: resource.paused,
-        replace_member: resource.replace_member.map(MemberId),
+        replace_member: resource.replace_member.map(|member| LostMember { cluster: None, member: MemberId(member) }),
         start_again_without: resource.start_again_without.clone().map(ClusterId),
         tls: world.tls.as_ref().and_then(Tls::desired),
         limits: BTreeMap::new(),
@@ -44,6 +44,7 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             version: ResourceVersion(claim.version.to_string()),
             cluster: claim.cluster.clone().map(ClusterId),
             member: claim.member.map(MemberId),
+            index: None,
             released: claim.released,
             terminating: claim.terminating,
             volume: VolumeSeen {

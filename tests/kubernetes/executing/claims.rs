@@ -32,6 +32,7 @@ fn annotate(claim: &PersistentVolumeClaim) -> Result<Action> {
         seen: version(claim),
         cluster: "c0ffee".into(),
         member: MemberId(3),
+        index: None,
     })
 }
 

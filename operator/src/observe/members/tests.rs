@@ -292,3 +292,9 @@ fn an_answer_counts_only_for_the_nodes_own_pod() {
     assert!(!is_of_pod(&renamed, "team", "demo-2"));
     assert!(!is_of_pod(&Identity::default(), "team", "demo-1"));
 }
+
+#[test]
+fn a_node_has_an_index_of_its_own_only_while_its_configuration_lists_it() {
+    let index = |member| own_index(&report_of(member, configuration()));
+    assert_eq!([3, 4].map(index), [Some(ConfigurationIndex(7)), None]);
+}

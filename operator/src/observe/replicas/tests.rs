@@ -226,6 +226,8 @@ fn a_new_claim_belongs_to_no_member() {
 fn annotations_record_whose_data_a_claim_holds() {
     let seen = annotated_claim(&json!({ "silhouette.dev/cluster-id": "c1", "silhouette.dev/member-id": "3" }));
     assert_eq!((seen.cluster, seen.member), (Some(ClusterId::from("c1")), Some(MemberId(3))));
+    let seen = annotated_claim(&json!({ "silhouette.dev/configuration-index": "7" }));
+    assert_eq!(seen.index, Some(ConfigurationIndex(7)));
 }
 
 #[test]

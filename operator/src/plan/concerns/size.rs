@@ -136,7 +136,7 @@ fn replace_voter(situation: &Situation<'_>, cluster: &ClusterSeen, voter: &Membe
 
 /// Deletes the claim and pod of a member that the user declared lost.
 fn delete_lost_member(situation: &Situation<'_>, lost: &MemberSeen) -> Vec<Step> {
-    if situation.desired.replace_member != Some(lost.id) {
+    if situation.member_to_replace() != Some(lost.id) {
         return Vec::new();
     }
     let Some(replica) = situation.observed.replica(lost.ordinal) else { return Vec::new() };

@@ -140,7 +140,7 @@ pub(super) fn the_result_has_a_quorum(situation: &Situation<'_>, action: &Action
 pub(super) fn rounds_keep_a_quorum(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let cluster = situation.led()?;
     let leaving = || removed(action).filter_map(|member| cluster.member(member));
-    let mut not_given_up = leaving().filter(|member| situation.desired.replace_member != Some(member.id));
+    let mut not_given_up = leaving().filter(|member| situation.member_to_replace() != Some(member.id));
     if let Some(message) = not_given_up.find_map(|member| situation.newer_writes(member.ordinal)) {
         return Some(Blocker::new(BlockerCode::UnsafeChange, message));
     }

@@ -60,7 +60,7 @@ fn the_disk_of_a_removed_member_is_deleted_if_its_ordinal_is_needed() {
     let cluster = Demo::id();
     demo.replica(2).answer = Answer::Removed { cluster, member: MemberId(3) };
     demo.pod(2).ready = false;
-    assert_eq!(demo.next(), "release-claim demo-2: its disk belongs to member 3, which was removed");
+    assert_eq!(demo.next(), "release-claim demo-2: its disk belongs to member 3, which is not in the cluster");
     demo.claim(2).released = true;
     assert_eq!(demo.next(), "delete-claim demo-2: it was released");
     demo.claim(2).terminating = true;
@@ -73,7 +73,7 @@ fn a_member_that_is_ahead_of_its_leader_keeps_its_claim_until_the_user_gives_it_
     demo.stop_ahead_of_leader(2);
     (demo.member(3).active, demo.member(3).silent) = (false, true);
     assert_eq!(demo.lines(), [""; 0]);
-    demo.desired.replace_member = Some(MemberId(3));
+    demo.declare_lost(3);
     assert!(demo.next().starts_with("release-claim demo-2"));
 }
 
@@ -88,7 +88,7 @@ fn a_lost_machine_alone_causes_no_replacement() {
 fn a_member_that_users_gave_up_loses_its_claim_and_then_its_pod() {
     let mut demo = Demo::settled(3);
     demo.lose_node(2);
-    demo.desired.replace_member = Some(MemberId(3));
+    demo.declare_lost(3);
     assert_eq!(demo.next(), "release-claim demo-2: silhouette.dev/replace-member says that member 3 is lost");
     demo.claim(2).released = true;
     assert!(demo.next().starts_with("delete-claim demo-2"));
@@ -99,7 +99,7 @@ fn a_member_that_users_gave_up_loses_its_claim_and_then_its_pod() {
 #[test]
 fn a_member_that_answers_is_not_given_up_whatever_users_say() {
     let mut demo = Demo::settled(3);
-    demo.desired.replace_member = Some(MemberId(3));
+    demo.declare_lost(3);
     assert_eq!(
         demo.lines(),
         ["release-claim demo-2: blocked, member 3 was active recently; it can be replaced after 30 s of silence"]
@@ -112,7 +112,7 @@ fn a_fenced_member_that_users_give_up_is_replaced_although_it_answers() {
     demo.pod(2).ready = false;
     demo.replica(2).health.fence = Some("its pairs differ".to_owned());
     assert_eq!(demo.lines(), [""; 0], "it was not requested");
-    demo.desired.replace_member = Some(MemberId(3));
+    demo.declare_lost(3);
     assert_eq!(demo.next(), "release-claim demo-2: silhouette.dev/replace-member says that member 3 is lost");
     demo.claim(2).released = true;
     assert!(demo.next().starts_with("delete-claim demo-2"));
@@ -125,7 +125,7 @@ fn a_member_is_given_up_only_if_the_others_are_a_healthy_majority() {
     let mut demo = Demo::settled(3);
     demo.lose_node(2);
     demo.silence(2);
-    demo.desired.replace_member = Some(MemberId(3));
+    demo.declare_lost(3);
     assert_eq!(
         demo.lines(),
         ["release-claim demo-2: blocked, it may hold the data of member 3, which is still in the cluster"]
@@ -142,7 +142,7 @@ fn the_released_mark_is_removed_from_the_claim_of_an_active_member() {
 #[test]
 fn no_claim_is_deleted_without_a_leader() {
     let mut demo = Demo::settled(3);
-    demo.desired.replace_member = Some(MemberId(3));
+    demo.declare_lost(3);
     demo.silence(3);
     demo.lose_leader();
     assert_eq!(demo.next(), "nothing");
@@ -154,7 +154,7 @@ fn a_released_claim_is_kept_when_users_withdraw_the_replacement() {
     demo.lose_node(2);
     demo.claim(2).released = true;
     assert_eq!(demo.next(), "annotate demo-2: its claim holds the data of member 3 of cluster c1");
-    demo.desired.replace_member = Some(MemberId(3));
+    demo.declare_lost(3);
     assert!(demo.next().starts_with("delete-claim demo-2"));
 }
 
@@ -196,7 +196,7 @@ fn a_member_is_not_given_up_while_the_claim_of_another_is_being_deleted() {
     let mut demo = Demo::settled(3);
     demo.lose_node(2);
     demo.claim(1).terminating = true;
-    demo.desired.replace_member = Some(MemberId(3));
+    demo.declare_lost(3);
     assert!(demo.line("release-claim/demo-2").contains("blocked, it may hold the data of member 3"));
 }
 

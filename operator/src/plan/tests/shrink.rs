@@ -47,7 +47,7 @@ fn a_member_that_is_ahead_of_its_leader_is_removed_only_once_the_user_gives_it_u
     let mut demo = five_to_three();
     demo.stop_ahead_of_leader(4);
     assert!(demo.line("change-members/members").contains("blocked, demo-4 has stopped because it is ahead"));
-    demo.desired.replace_member = Some(MemberId(5));
+    demo.declare_lost(5);
     assert!(demo.next().starts_with("change-members members: scaling down"));
 }
 
@@ -58,8 +58,8 @@ fn a_member_that_has_stopped_without_a_reason_is_removed_only_once_the_user_give
     assert!(demo.next().starts_with("change-members members: scaling down"));
     demo.stop(4, CheckReason::Unspecified);
     let line = demo.line("change-members/members");
-    assert!(line.contains("blocked, demo-4 has stopped (see the log)") && line.ends_with("replace-member=5"), "{line}");
-    demo.desired.replace_member = Some(MemberId(5));
+    assert!(line.contains("blocked, demo-4 has stopped (see the log)") && line.ends_with("replace demo 5`"), "{line}");
+    demo.declare_lost(5);
     assert!(demo.next().starts_with("change-members members: scaling down"));
 }
 

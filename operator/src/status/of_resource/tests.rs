@@ -150,8 +150,8 @@ fn an_invalid_annotation_stalls_and_keeps_the_last_observation() {
     assert_eq!((stalled.type_.as_str(), stalled.status.as_str()), ("Stalled", "True"));
     assert_eq!(
         stalled.message,
-        "invalid value \"demo-1\" of the annotation silhouette.dev/replace-member: it must be a member's number from \
-         status.members"
+        "invalid value \"demo-1\" of the annotation silhouette.dev/replace-member: it must be status.clusterId, a slash, \
+         and a member's number from status.members"
     );
     assert_eq!(status.cluster_id.as_deref(), Some("c1"));
     assert_eq!(status.members.len(), 3);

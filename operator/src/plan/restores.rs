@@ -1,0 +1,69 @@
+//! Recognises volumes that are newer than the cluster.
+//!
+//! If a majority is restored from snapshots, its leader does not know the members that were added since. Their volumes
+//! look like those of removed members, but may have the only copies of the latest rounds.
+
+use super::Situation;
+use crate::{
+    ids::{MemberId, Ordinal},
+    observed::{Answer, ClusterSeen, Replica},
+};
+
+impl Situation<'_> {
+    /// The volumes that may be newer than the leader's, each with its member, unless the user has given them up.
+    pub(super) fn newer_volumes(&self) -> impl Iterator<Item = (Ordinal, MemberId)> {
+        self.observed.replicas.iter().filter_map(|(ordinal, replica)| {
+            let member = member_from_later(self.led()?, replica)?;
+            (self.member_to_replace() != Some(member)).then_some((*ordinal, member))
+        })
+    }
+
+    /// The first volume that may be newer than the leader's, and the user's choices.
+    pub(crate) fn newer_volume(&self) -> Option<String> {
+        let (ordinal, member) = self.newer_volumes().next()?;
+        let pod = self.desired.pod(ordinal);
+        Some(format!(
+            "the volume of {pod} belongs to member {member}, which the leader does not know, and may hold newer rounds, as \
+             after a restore of other volumes from snapshots; {}; to give them up, delete the claim of {pod}",
+            self.how_to_keep(ordinal)?
+        ))
+    }
+
+    /// A recovery costs the leader's volumes, so it is advised only once the node has shown that its own is sound.
+    fn how_to_keep(&self, ordinal: Ordinal) -> Option<String> {
+        let (cluster, Replica { index, health, .. }) = (self.led()?, self.observed.replica(ordinal)?);
+        let is_damaged = health.fence.is_some() || health.storage_damage.is_some();
+        if is_damaged || (index.is_none() && !health.is_ahead_of_leader()) {
+            let fault = health.disk_fault.as_ref().map(|fault| format!(" ({fault})")).unwrap_or_default();
+            return Some(format!("to keep those rounds, its node must first run with sound data{fault}"));
+        }
+        let restored = cluster.taking_part().filter(|member| self.can_serve(member));
+        let restored: Vec<_> = restored.map(|member| self.desired.pod(member.ordinal)).collect();
+        Some(format!(
+            "to keep those rounds in place of the writes since the restore, delete the claims and pods of {}, and {}",
+            restored.join(" and "),
+            self.recovery_commands()
+        ))
+    }
+}
+
+/// The replica's member, if the leader does not have it, and may never have had it.
+fn member_from_later(cluster: &ClusterSeen, replica: &Replica) -> Option<MemberId> {
+    let claim = replica.claim.as_ref().filter(|claim| !claim.terminating)?;
+    match &replica.answer {
+        Answer::Member { cluster: id, member, instance, .. } if *id == cluster.id => {
+            let known = cluster.member(*member).filter(|known| known.instance == *instance);
+            let is_later = match replica.index {
+                Some(index) => index > cluster.index && known.is_none_or(|known| !known.takes_part()),
+                // A member that has stopped shows no configuration.
+                None => replica.health.disk_fault.is_some() && known.is_none(),
+            };
+            is_later.then_some(*member)
+        }
+        // Removing the member would have raised the leader's index above the claim's.
+        Answer::Silent if claim.cluster.as_ref() == Some(&cluster.id) && claim.index >= Some(cluster.index) => {
+            claim.member.filter(|member| cluster.member(*member).is_none())
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,24 @@
+//! What `kubectl silhouette` asks of kubectl. A script stands in for kubectl, and records each call that changes or runs something.
+
+use std::{env, fs, path::Path, process::Command};
+
+/// Runs the plugin with this shell command in place of `silhouettectl`. Returns whether it succeeded, and its calls.
+fn run(arguments: &str, silhouettectl: &str) -> (bool, Vec<String>) {
+    let (folder, calls) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::NamedTempFile::new().expect("a file"));
+    let output = Command::new(folder.join("kubectl-silhouette"))
+        .args(arguments.split(' '))
+        .env("PATH", format!("{}:{}", folder.join("tests/plugin").display(), env::var("PATH").expect("a path")))
+        .env("CALLS", calls.path())
+        .env("SILHOUETTECTL", silhouettectl)
+        .output()
+        .expect("the plugin runs");
+    println!("{output:?}");
+    let calls = fs::read_to_string(calls).expect("the calls");
+    (output.status.success(), calls.lines().map(str::to_owned).collect())
+}
+
+#[test]
+fn a_member_is_replaced_together_with_the_id_of_its_cluster() {
+    let (_, calls) = run("replace demo 3", "");
+    assert_eq!(calls, ["annotate slc demo --overwrite silhouette.dev/replace-member=c1/3"]);
+}

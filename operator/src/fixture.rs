@@ -153,6 +153,7 @@ impl Demo {
             active: true,
             silent: false,
             caught_up: true,
+            memory_bytes: 1 << 30,
         };
         self.cluster().members.push(member);
         let cluster = Self::id();

@@ -129,8 +129,11 @@ pub struct MemberSeen {
     pub active: bool,
     /// Whether the leader has not heard from the member for long enough to replace it (30 s).
     pub silent: bool,
-    /// Whether the member may be promoted: its log is close to the leader's, and it holds every served round.
+    /// Whether the member may be promoted: its log is close to the leader's, it holds every served round, and it offers
+    /// as much memory as rounds reserve. The leader does not judge itself, so this is always true for it.
     pub caught_up: bool,
+    /// The memory that the member offers for rounds, in bytes; 0 until it has registered.
+    pub memory_bytes: u64,
 }
 
 /// A member's role in the cluster.

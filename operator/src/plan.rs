@@ -96,6 +96,8 @@ pub enum BlockerCode {
     MemberActive,
     /// Too few voters are Ready.
     VotersNotReady,
+    /// Updated pods have less memory, which may be too little for the rounds.
+    TooLittleMemory,
     /// The change would result in an even number of voters, or in too few healthy ones.
     UnsafeChange,
     /// The leader would be removed, or its pod evicted, before it has transferred leadership.
@@ -135,6 +137,7 @@ impl BlockerCode {
             Self::LearnerBehind => "LearnerBehind",
             Self::MemberActive => "MemberActive",
             Self::VotersNotReady => "VotersNotReady",
+            Self::TooLittleMemory => "TooLittleMemory",
             Self::UnsafeChange => "UnsafeChange",
             Self::LeaderMustHandOver => "LeaderMustHandOver",
             Self::BudgetNotObserved => "BudgetNotObserved",

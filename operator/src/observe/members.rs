@@ -123,6 +123,7 @@ impl<'a> MemberView<'a> {
             active: is_self || progress.is_some_and(|progress| progress.active),
             silent: progress.is_some_and(is_silent),
             caught_up: is_self || progress.is_some_and(|progress| progress.caught_up),
+            memory_bytes: member.memory_budget_bytes,
         }))
     }
 }

@@ -243,7 +243,8 @@ fn renew_pods(situation: &Situation<'_>) -> Vec<Step> {
         Some((ordinal, _)) if leads(*ordinal) => {
             hand_over(situation, *ordinal, "its pod is the last with an outdated template")
         }
-        _ => None,
+        Some((ordinal, _)) => hand_back(situation, *ordinal),
+        None => None,
     };
     let evictions = old.iter().map(|(ordinal, pod)| {
         let action = Action::Evict { ordinal: *ordinal, pod: pod.uid.clone() };
@@ -257,7 +258,8 @@ fn renew_pods(situation: &Situation<'_>) -> Vec<Step> {
 /// so a useless transfer would delay the replacement of lost members.
 fn hand_over(situation: &Situation<'_>, leader: Ordinal, why: &str) -> Option<Step> {
     let cluster = situation.led()?;
-    if !situation.unready_voters(cluster.leader).is_empty() {
+    let lacks_memory = situation.updated_with_less_memory(cluster.leader()?).is_some();
+    if lacks_memory || !situation.unready_voters(cluster.leader).is_empty() {
         return None;
     }
     let revision = &situation.observed.set.as_ref()?.revision;
@@ -267,6 +269,17 @@ fn hand_over(situation: &Situation<'_>, leader: Ordinal, why: &str) -> Option<St
     let successor = others.max_by_key(|voter| (is_new(voter), Reverse(voter.ordinal)))?;
     let reason = format!("{} is the leader, and {why}", situation.desired.pod(leader));
     Some(Step::new(transfer(cluster, successor), reason))
+}
+
+/// Transfers leadership to the outdated voter at this ordinal, if the only updated voter leads and has less memory. Only
+/// another leader can say whether that memory is enough.
+fn hand_back(situation: &Situation<'_>, ordinal: Ordinal) -> Option<Step> {
+    let cluster = situation.led()?;
+    let voter = cluster.voters().find(|voter| voter.ordinal == ordinal && situation.can_lead(voter))?;
+    let leader = situation.updated_with_less_memory(voter).filter(|updated| Some(updated.id) == cluster.leader)?;
+    let reason =
+        format!("{} has less memory now, which another leader must check", situation.desired.pod(leader.ordinal));
+    Some(Step::new(transfer(cluster, voter), reason))
 }
 
 fn transfer(cluster: &ClusterSeen, to: &MemberSeen) -> Action {

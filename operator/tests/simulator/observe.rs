@@ -189,5 +189,6 @@ fn member_seen(world: &World, cluster: &Cluster, member: u64) -> MemberSeen {
         active: world.now <= record.heard_at + 2,
         silent: cluster.silence(record, world.now) >= SILENT,
         caught_up: record.caught_up_at.is_some_and(|at| at <= world.now),
+        memory_bytes: 0,
     }
 }

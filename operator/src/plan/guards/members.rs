@@ -177,7 +177,7 @@ pub(super) fn the_other_voters_are_ready(situation: &Situation<'_>, action: &Act
         return Some(Blocker::new(BlockerCode::StorageDamaged, message));
     }
     let unready = situation.unready_voters(Some(voter.id));
-    let first = unready.first()?;
+    let Some(first) = unready.first() else { return updated_voters_have_enough_memory(situation, action) };
     // The operator cannot replace either one first: the budget refuses this eviction, and a majority of votes needs the
     // fenced disk.
     if unready.len() == 1
@@ -200,6 +200,22 @@ pub(super) fn the_other_voters_are_ready(situation: &Situation<'_>, action: &Act
         situation.why_not_ready(first)
     );
     Some(Blocker::new(BlockerCode::VotersNotReady, message))
+}
+
+/// Rounds use their reserved memory only when they fill, so a pod with too little is Ready at first. If the rollout went on,
+/// all pods would later run out of memory together. A rollout that lowers no pod's memory is never held up.
+pub(super) fn updated_voters_have_enough_memory(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+    let Action::Evict { ordinal, .. } = action else { return None };
+    let voter = situation.led()?.voters().find(|voter| voter.ordinal == *ordinal)?;
+    let updated = situation.updated_with_less_memory(voter)?;
+    let message = format!(
+        "{} now offers {} MiB for rounds instead of {} MiB, and the leader has not confirmed that they fit; if this lasts, \
+         raise resources.memory again, or delete rounds",
+        situation.desired.pod(updated.ordinal),
+        updated.memory_bytes >> 20,
+        voter.memory_bytes >> 20
+    );
+    Some(Blocker::new(BlockerCode::TooLittleMemory, message))
 }
 
 /// The leader transfers leadership before its pod is evicted, so that clients do not wait for an election.

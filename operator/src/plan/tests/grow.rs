@@ -71,6 +71,7 @@ fn an_empty_node_is_allocated_a_number_joins_and_is_added() {
         active: false,
         silent: false,
         caught_up: false,
+        memory_bytes: 0,
     };
     demo.cluster().members.push(joining);
     assert_eq!(demo.next(), "join demo-1: its empty disk was allocated member number 2");

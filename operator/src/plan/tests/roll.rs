@@ -122,3 +122,64 @@ fn a_pod_with_damaged_files_is_evicted_only_to_get_a_new_volume() {
     demo.claim(2).terminating = true;
     assert!(demo.next().starts_with("evict demo-2: its claim is being deleted"));
 }
+
+/// `demo-2` is updated, and offers this much. The others offer 1,024 MiB.
+fn with_updated_memory(mebibytes: u64, is_enough: bool) -> Demo {
+    let mut demo = Demo::settled(3);
+    demo.outdate([0, 1]);
+    (demo.member(3).memory_bytes, demo.member(3).caught_up) = (mebibytes << 20, is_enough);
+    demo
+}
+
+#[test]
+fn a_rollout_stops_at_the_first_pod_with_too_little_memory_until_the_rounds_fit() {
+    let mut demo = with_updated_memory(179, false);
+    assert_eq!(demo.next(), "nothing");
+    assert_eq!(
+        demo.line("evict/demo-1"),
+        "evict demo-1: blocked, demo-2 now offers 179 MiB for rounds instead of 1024 MiB, and the leader has not confirmed \
+         that they fit; if this lasts, raise resources.memory again, or delete rounds"
+    );
+    demo.member(3).caught_up = true;
+    assert!(demo.next().starts_with("evict demo-1"));
+}
+
+#[test]
+fn a_rollout_that_lowers_no_memory_continues_although_the_rounds_do_not_fit() {
+    for mebibytes in [1024, 2048] {
+        assert!(with_updated_memory(mebibytes, false).next().starts_with("evict demo-1"));
+    }
+}
+
+#[test]
+fn raising_the_memory_again_replaces_the_pod_that_has_too_little() {
+    let mut demo = with_updated_memory(179, false);
+    demo.outdate([2]);
+    assert!(demo.next().starts_with("evict demo-2"));
+}
+
+/// The operator cannot tell that the rounds will never fill, so the user deletes one pod after another.
+#[test]
+fn the_leader_stays_while_the_user_replaces_the_other_pods_by_hand() {
+    let mut demo = with_updated_memory(179, false);
+    demo.pod(1).revision = crate::fixture::CURRENT_REVISION.into();
+    (demo.member(2).memory_bytes, demo.member(2).caught_up) = (179 << 20, false);
+    assert_eq!(demo.next(), "nothing");
+    demo.pod(0).revision = crate::fixture::CURRENT_REVISION.into();
+    demo.member(1).memory_bytes = 179 << 20;
+    assert_eq!(demo.lines(), [""; 0]);
+}
+
+#[test]
+fn a_leader_with_less_memory_is_checked_by_another_leader_or_by_a_follower_like_it() {
+    let mut demo = with_updated_memory(179, true);
+    demo.cluster().leader = Some(MemberId(3));
+    assert_eq!(demo.next(), "transfer-leadership demo-1: demo-2 has less memory now, which another leader must check");
+    assert!(demo.line("evict/demo-1").contains("blocked, demo-2 now offers"));
+
+    demo.pod(1).revision = crate::fixture::CURRENT_REVISION.into();
+    (demo.member(2).memory_bytes, demo.member(2).caught_up) = (179 << 20, false);
+    assert_eq!(demo.next(), "nothing", "leadership does not go back and forth");
+    demo.member(2).caught_up = true;
+    assert!(demo.next().starts_with("evict demo-0"));
+}

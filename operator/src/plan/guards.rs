@@ -27,6 +27,7 @@ pub const GUARDS: &[Guard] = &[
     Guard { name: "no-cluster-is-on-record", refuses: no_cluster_is_on_record },
     Guard { name: "every-disk-is-empty", refuses: every_disk_is_empty },
     Guard { name: "a-leader-answers", refuses: members::a_leader_answers },
+    Guard { name: "newer-volumes-are-kept", refuses: newer_volumes_are_kept },
     Guard { name: "one-change-at-a-time", refuses: members::one_change_at_a_time },
     Guard { name: "the-leader-is-not-removed", refuses: members::the_leader_is_not_removed },
     Guard { name: "a-replaced-voter-is-silent", refuses: members::a_replaced_voter_is_silent },
@@ -45,6 +46,7 @@ pub const GUARDS: &[Guard] = &[
     Guard { name: "the-claim-is-unused", refuses: the_claim_is_unused },
     Guard { name: "volumes-move-one-at-a-time", refuses: volumes_move_one_at_a_time },
     Guard { name: "the-other-voters-are-ready", refuses: members::the_other_voters_are_ready },
+    Guard { name: "updated-voters-have-enough-memory", refuses: members::updated_voters_have_enough_memory },
     Guard { name: "the-leader-is-not-evicted", refuses: members::the_leader_is_not_evicted },
     Guard { name: "no-quorum-needs-a-deleted-pod", refuses: members::no_quorum_needs_a_deleted_pod },
     Guard { name: "the-last-disk-keeps-its-pod", refuses: members::the_last_disk_keeps_its_pod },
@@ -208,9 +210,6 @@ fn new_replicas_are_empty(situation: &Situation<'_>, action: &Action) -> Option<
 /// A claim may be deleted only if its member was removed, or if the user declared the member lost and it is silent.
 /// Claims that move to another class have a rule of their own, and those that have never had a volume need none.
 fn the_claim_is_unused(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
-    if let Some(blocker) = newer_volumes_are_kept(situation, action) {
-        return Some(blocker);
-    }
     let (Action::ReleaseClaim { ordinal, claim, .. } | Action::DeleteClaim { ordinal, claim, .. }) = action else {
         return None;
     };

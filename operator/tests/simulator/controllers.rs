@@ -157,6 +157,7 @@ fn create_claim(world: &mut World, ordinal: u32, set: &Set) {
             class: set.claim_class,
             cluster: None,
             member: None,
+            index: None,
             released: false,
             given_up: false,
             terminating: false,

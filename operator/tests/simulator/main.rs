@@ -4,6 +4,7 @@
 //! `SIMULATION_SEED=17` runs one schedule and prints its events. `SIMULATION_SCHEDULES` sets the number of schedules,
 //! and `SILHOUETTE_SEED` chooses other ones. Those may lack an event by chance, so only their invariants are checked.
 
+mod changes;
 mod controllers;
 mod eviction;
 mod execute;
@@ -13,6 +14,7 @@ mod members;
 mod mutations;
 mod observe;
 mod operator;
+mod rounds;
 mod schedule;
 mod storage;
 mod tls;
@@ -30,6 +32,9 @@ const SCHEDULES_WITH_TLS: u64 = 60;
 
 /// Number of schedules with mistyped classes and sizes.
 const SCHEDULES_WITH_MISTAKES: u64 = 100;
+
+/// Number of schedules with a restore, and of those with a change of memory.
+const SCHEDULES_WITH_CHANGE: u64 = 60;
 
 /// Checks that each schedule keeps every invariant, and that each of these events occurs at `least` that often.
 fn assert_schedules_pass(seeds: Range<u64>, names: &[&str], least: u32) {
@@ -152,6 +157,23 @@ mod long {
             ],
             5,
         );
+    }
+
+    #[test]
+    fn no_restore_makes_the_operator_delete_the_last_copy_of_a_round() {
+        let first = changes::FIRST_WITH_RESTORE + seed_offset();
+        assert_schedules_pass(
+            first..first + SCHEDULES_WITH_CHANGE,
+            &["newer volume kept", "newer volume given up"],
+            10,
+        );
+    }
+
+    #[test]
+    fn too_little_memory_costs_one_pod_and_blocks_no_repair() {
+        let first = changes::FIRST_WITH_MEMORY + seed_offset();
+        let names = ["memory suffices", "memory was already too little", "memory raised again", "rounds deleted"];
+        assert_schedules_pass(first..first + SCHEDULES_WITH_CHANGE, &names, 3);
     }
 
     #[test]

@@ -18,19 +18,22 @@
 use silhouette_operator::plan::{GUARDS, Guard};
 
 use crate::{
-    SCHEDULES, SCHEDULES_WITH_TLS, each_seed,
+    SCHEDULES, SCHEDULES_WITH_CHANGE, SCHEDULES_WITH_TLS,
+    changes::{FIRST_WITH_MEMORY, FIRST_WITH_RESTORE},
+    each_seed,
     schedule::{Log, run, run_without},
     tls::FIRST_WITH_TLS,
     world::Precondition,
 };
 
 /// A guard, the first schedule that fails without it, and the invariant that the schedule then violates.
-const NEEDED_GUARDS: [(&str, u64, &str); 32] = [
+const NEEDED_GUARDS: [(&str, u64, &str); 34] = [
     ("nothing-changes-while-paused", 0, "a paused cluster is left alone"),
     ("disks-belong-to-one-cluster", 4, "two cluster IDs stop all steps"),
     ("no-cluster-is-on-record", 33, "no second cluster is founded"),
     ("every-disk-is-empty", 207, "no second cluster is founded"),
     ("a-leader-answers", 2, "no voter's claim is deleted"),
+    ("newer-volumes-are-kept", 2_000_001, "no round's last copy is deleted"),
     ("one-change-at-a-time", 11, "a fresh step is not refused"),
     ("the-leader-is-not-removed", 8, "a fresh step is not refused"),
     ("a-replaced-voter-is-silent", 1, "only silent voters are replaced"),
@@ -49,6 +52,7 @@ const NEEDED_GUARDS: [(&str, u64, &str); 32] = [
     ("the-claim-is-unused", 8, "no voter's claim is deleted"),
     ("volumes-move-one-at-a-time", 7, "no voter's claim is deleted"),
     ("the-other-voters-are-ready", 18, "removals leave a quorum ready"),
+    ("updated-voters-have-enough-memory", 3_000_000, "one pod at most loses its memory"),
     ("the-leader-is-not-evicted", 101, "nobody waits for an election"),
     ("no-quorum-needs-a-deleted-pod", 32, "no quorum needs a deleted pod"),
     ("the-last-disk-keeps-its-pod", 19, "the last disk stays"),
@@ -69,6 +73,14 @@ const NEEDED_PRECONDITIONS: [(Precondition, u64); 7] = [
     (Precondition::PodVersion, 3),
     (Precondition::Instance, 98),
     (Precondition::Index, 2),
+];
+
+/// The first seed of each kind of schedule, and how many a normal run has.
+const KINDS: [(u64, u64); 4] = [
+    (0, SCHEDULES),
+    (FIRST_WITH_TLS, SCHEDULES_WITH_TLS),
+    (FIRST_WITH_RESTORE, SCHEDULES_WITH_CHANGE),
+    (FIRST_WITH_MEMORY, SCHEDULES_WITH_CHANGE),
 ];
 
 /// Number of schedules to search for one that needs a guard, when the table is out of date.
@@ -106,10 +118,10 @@ fn a_schedule_fails_without_each_precondition() {
 
 #[test]
 fn a_normal_run_has_all_these_schedules() {
-    let with_tls = FIRST_WITH_TLS..FIRST_WITH_TLS + SCHEDULES_WITH_TLS;
+    let is_run = |seed: &u64| KINDS.iter().any(|(first, count)| (*first..first + count).contains(seed));
     let of_guards = NEEDED_GUARDS.iter().map(|(_, seed, _)| seed);
     for seed in of_guards.chain(NEEDED_PRECONDITIONS.iter().map(|(_, seed)| seed)) {
-        assert!(*seed < SCHEDULES || with_tls.contains(seed), "raise the number of schedules to include seed {seed}");
+        assert!(is_run(seed), "raise the number of schedules to include seed {seed}");
     }
 }
 
@@ -120,7 +132,7 @@ fn is_needed_as_listed(guard: &Guard) -> bool {
 }
 
 fn first_failure_without(guard: &Guard) -> Option<(u64, &'static str)> {
-    let seeds = (0..SEARCHED).flat_map(|seed| [seed, FIRST_WITH_TLS + seed]);
+    let seeds = (0..SEARCHED).flat_map(|seed| KINDS.map(|(first, _)| first + seed));
     seeds.into_iter().find_map(|seed| Some((seed, violated_without(guard, seed)?)))
 }
 

@@ -10,11 +10,12 @@ use silhouette_operator::{
         Role, SetSeen, VolumeSeen,
     },
 };
+use silhouette_proto::v1::CheckReason;
 
 use crate::{
     invariants::SILENT,
     tls::Tls,
-    world::{Cluster, DiskOwner, MACHINE_NAMES, Pod, World},
+    world::{Ahead, Cluster, DiskOwner, MACHINE_NAMES, Pod, World},
 };
 
 pub(crate) fn desired(world: &World) -> Desired {
@@ -44,7 +45,7 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             version: ResourceVersion(claim.version.to_string()),
             cluster: claim.cluster.clone().map(ClusterId),
             member: claim.member.map(MemberId),
-            index: None,
+            index: claim.index.map(ConfigurationIndex),
             released: claim.released,
             terminating: claim.terminating,
             volume: VolumeSeen {
@@ -66,6 +67,14 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             let is_fenced = world.disk_at(*ordinal).is_some_and(|disk| disk.is_fenced);
             replica.health.fence =
                 (is_fenced && replica.answer != Answer::Silent).then(|| "its pairs differ".to_owned());
+            match world.disk_at(*ordinal).and_then(|disk| disk.ahead).filter(|_| replica.answer != Answer::Silent) {
+                Some(Ahead::Running { index }) => replica.index = Some(ConfigurationIndex(index)),
+                Some(Ahead::Stopped) => {
+                    replica.health.disk_fault = Some("it is ahead of its leader".to_owned());
+                    replica.health.disk_reason = CheckReason::AheadOfLeader;
+                }
+                None => {}
+            }
         }
     }
     let cluster = cluster_seen(world, &replicas);
@@ -134,7 +143,7 @@ fn answer(world: &World, ordinal: u32, pod: &Pod) -> Answer {
         DiskOwner::Nobody => Answer::Uninitialised { instance: InstanceId(disk.instance.clone()) },
         DiskOwner::Member { cluster: id, member } => {
             let cluster = &world.clusters[id];
-            let (id, leads) = (ClusterId(id.clone()), cluster.leader.is_some());
+            let (id, leads) = (ClusterId(id.clone()), cluster.leader.is_some() && disk.ahead.is_none());
             if leads && !cluster.records.contains_key(member) {
                 return Answer::Removed { cluster: id, member: MemberId(*member) };
             }
@@ -188,7 +197,8 @@ fn member_seen(world: &World, cluster: &Cluster, member: u64) -> MemberSeen {
         replaces: record.replaces.map(MemberId),
         active: world.now <= record.heard_at + 2,
         silent: cluster.silence(record, world.now) >= SILENT,
-        caught_up: record.caught_up_at.is_some_and(|at| at <= world.now),
-        memory_bytes: 0,
+        caught_up: record.caught_up_at.is_some_and(|at| at <= world.now)
+            && (cluster.leader == Some(member) || world.memory.offered_by(member) >= world.memory.reserved),
+        memory_bytes: world.memory.offered_by(member),
     }
 }

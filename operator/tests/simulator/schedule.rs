@@ -9,7 +9,7 @@ use silhouette_operator::{
 };
 
 use crate::{
-    controllers,
+    changes, controllers,
     faults::{Faults, are_last_disks_terminating},
     invariants::{Violation, conditions_are_consistent, violated},
     members,
@@ -20,12 +20,12 @@ use crate::{
 };
 
 /// Seconds within which the cluster must settle after the last fault: much longer than any step waits.
-const TIME_LIMIT: u64 = 900;
+pub(crate) const TIME_LIMIT: u64 = 900;
 /// Seconds for which the cluster must then stay settled.
-const STABLE_FOR: u64 = 20;
+pub(crate) const STABLE_FOR: u64 = 20;
 
 /// The result of schedules that lost no quorum of disks.
-const READY: &str = "AsAskedFor";
+pub(crate) const READY: &str = "AsAskedFor";
 
 /// What to do with the log.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,7 +47,11 @@ pub(crate) struct Summary {
 
 /// Runs a schedule with these guards.
 pub(crate) fn run(guards: &[Guard], seed: u64, log: Log) -> Result<Summary, Violation> {
-    run_without(guards, None, seed, log)
+    if seed >= changes::FIRST_WITH_RESTORE {
+        changes::run(guards, seed, log)
+    } else {
+        run_without(guards, None, seed, log)
+    }
 }
 
 /// Runs a schedule with these guards, and without one precondition of steps.
@@ -66,10 +70,6 @@ pub(crate) fn run_without(
     let faults_until = faults_from + world.rng.u64(200..700);
     // Most schedules inject no faults until the cluster is founded; the others begin at once.
     let has_calm_start = !world.once_in(4);
-    let with_log = |violation: Violation, world: &World| {
-        let last = world.log.iter().rev().take(12).rev().cloned().collect::<Vec<_>>().join("\n");
-        Violation { what: format!("{}\n{last}", violation.what), ..violation }
-    };
     let mut faults_stopped_at: Option<u64> = None;
     let mut settled: Option<(u64, &'static str)> = None;
     loop {
@@ -136,8 +136,15 @@ pub(crate) fn run_without(
     }
 }
 
+/// Adds the last events to a violation.
+pub(crate) fn with_log(mut violation: Violation, world: &World) -> Violation {
+    let last = world.log.iter().rev().take(12).rev().cloned().collect::<Vec<_>>().join("\n");
+    violation.what = format!("{}\n{last}", violation.what);
+    violation
+}
+
 /// Describes the simulated state and the plan, for error messages.
-fn describe(world: &World) -> String {
+pub(crate) fn describe(world: &World) -> String {
     let (desired, observed) = (desired(world), observe(world, None));
     let plan = plan(&desired, &observed);
     let mut lines = vec![format!("{} asked for, set {:?}, {:?}", desired.replicas, observed.set, plan.identity)];
@@ -173,7 +180,7 @@ fn describe_replica(replica: &Replica) -> String {
 }
 
 /// The result, if nothing is left to do: the reason of `Ready` or `Stalled`.
-fn end(world: &World, guards: &[Guard]) -> Result<Option<&'static str>, Violation> {
+pub(crate) fn end(world: &World, guards: &[Guard]) -> Result<Option<&'static str>, Violation> {
     let observed = observe(world, None);
     let desired = desired(world);
     let plan = plan_with(guards, &desired, &observed);
@@ -184,7 +191,7 @@ fn end(world: &World, guards: &[Guard]) -> Result<Option<&'static str>, Violatio
 }
 
 /// Whether the simulated state matches the spec, independent of the reported status.
-fn matches_spec(world: &World) -> bool {
+pub(crate) fn matches_spec(world: &World) -> bool {
     let Some(set) = &world.set else { return false };
     let ordinals = 0..world.resource.replicas;
     let is_voter = |ordinal: u32| {

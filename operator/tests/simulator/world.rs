@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 
-use crate::{storage::Mistakes, tls::Tls};
+use crate::{rounds::Memory, storage::Mistakes, tls::Tls};
 
 /// Preconditions that are checked before a step changes anything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +53,7 @@ pub(crate) struct World {
     pub(crate) tls: Option<Tls>,
     /// The mistyped classes and sizes, in schedules that have them.
     pub(crate) mistakes: Option<Mistakes>,
+    pub(crate) memory: Memory,
     /// A precondition that is not checked, to show what it prevents.
     pub(crate) unchecked: Option<Precondition>,
     /// Number of events, by name.
@@ -130,6 +131,7 @@ pub(crate) struct Claim {
     pub(crate) class: u64,
     pub(crate) cluster: Option<String>,
     pub(crate) member: Option<u64>,
+    pub(crate) index: Option<u64>,
     pub(crate) released: bool,
     /// Whether the user had declared its member lost, or it could move, when the claim was released.
     pub(crate) given_up: bool,
@@ -164,7 +166,7 @@ pub(crate) struct Machine {
     pub(crate) back_at: Option<u64>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Disk {
     /// Whether the disk is unusable.
     pub(crate) is_lost: bool,
@@ -172,11 +174,32 @@ pub(crate) struct Disk {
     pub(crate) is_fenced: bool,
     pub(crate) instance: String,
     pub(crate) owner: DiskOwner,
+    /// The Ready rounds that it holds, each named by the time of its publication.
+    pub(crate) rounds: BTreeSet<u64>,
+    /// Set if a majority of the other disks has gone back to an earlier time. Its member then takes no part in the cluster.
+    pub(crate) ahead: Option<Ahead>,
+}
+
+/// What a node shows that is ahead of its cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ahead {
+    /// No leader calls it, so it runs with the configuration of this index.
+    Running {
+        index: u64,
+    },
+    Stopped,
 }
 
 impl Disk {
     pub(crate) fn empty(instance: String) -> Self {
-        Self { is_lost: false, is_fenced: false, instance, owner: DiskOwner::Nobody }
+        Self {
+            is_lost: false,
+            is_fenced: false,
+            instance,
+            owner: DiskOwner::Nobody,
+            rounds: BTreeSet::new(),
+            ahead: None,
+        }
     }
 }
 
@@ -194,7 +217,7 @@ impl DiskOwner {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(crate) struct Cluster {
     pub(crate) index: u64,
     pub(crate) voters: BTreeSet<u64>,
@@ -212,7 +235,7 @@ pub(crate) struct Cluster {
 }
 
 /// A member that was not removed.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Record {
     pub(crate) instance: String,
     pub(crate) ordinal: u32,
@@ -269,6 +292,7 @@ impl World {
             hanging: 0,
             tls: Tls::of(seed),
             mistakes: Mistakes::of(seed),
+            memory: Memory::default(),
             unchecked: None,
             events: BTreeMap::new(),
             counter: 0,
@@ -331,7 +355,8 @@ impl World {
     /// The ordinals at which a member's process runs.
     pub(crate) fn ordinals_of(&self, cluster: &str, member: u64) -> Vec<u32> {
         let pods = self.pods.keys().copied();
-        pods.filter(|ordinal| self.disk_at(*ordinal).is_some_and(|disk| disk.owner.is(cluster, member))).collect()
+        let is_of_member = |disk: &Disk| disk.ahead.is_none() && disk.owner.is(cluster, member);
+        pods.filter(|ordinal| self.disk_at(*ordinal).is_some_and(is_of_member)).collect()
     }
 
     /// Whether a member's process runs.
@@ -346,7 +371,7 @@ impl World {
 
     /// The cluster and the member that the disk at an ordinal belongs to, if it is still a member.
     pub(crate) fn member_at(&self, ordinal: u32) -> Option<(&str, u64)> {
-        match &self.disk_at(ordinal)?.owner {
+        match &self.disk_at(ordinal).filter(|disk| disk.ahead.is_none())?.owner {
             DiskOwner::Member { cluster, member } if self.clusters[cluster].records.contains_key(member) => {
                 Some((cluster, *member))
             }

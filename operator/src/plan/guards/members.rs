@@ -177,7 +177,7 @@ pub(super) fn the_other_voters_are_ready(situation: &Situation<'_>, action: &Act
         return Some(Blocker::new(BlockerCode::StorageDamaged, message));
     }
     let unready = situation.unready_voters(Some(voter.id));
-    let Some(first) = unready.first() else { return updated_voters_have_enough_memory(situation, action) };
+    let first = unready.first()?;
     // The operator cannot replace either one first: the budget refuses this eviction, and a majority of votes needs the
     // fenced disk.
     if unready.len() == 1

@@ -18,6 +18,7 @@ pub const MAX_VOTERS: u32 = 5;
 pub struct Desired {
     /// The resource's name; pods are `<name>-<ordinal>`.
     pub name: String,
+    pub namespace: String,
     /// The resource's uid. A new cluster's id derives from it and from the disk.
     pub uid: Uid,
     /// Voters: 1, 3 or 5.
@@ -87,6 +88,7 @@ impl SilhouetteCluster {
     pub fn desired(&self) -> Result<Desired, InvalidAnnotation> {
         Ok(Desired {
             name: self.name_any(),
+            namespace: self.namespace().unwrap_or_default(),
             uid: Uid(self.uid().unwrap_or_default()),
             replicas: self.spec.replicas,
             // The API server refuses other quantities. Volumes are never smaller than asked for, so 0 changes nothing.
@@ -143,6 +145,7 @@ mod tests {
     fn the_cluster_id_is_stable_across_attempts_and_differs_between_clusters() {
         let desired = Desired {
             name: "demo".to_owned(),
+            namespace: String::new(),
             uid: "u1".into(),
             replicas: 3,
             volume_bytes: 1 << 30,
@@ -182,6 +185,7 @@ mod tests {
         let desired = annotated(REPLACE_MEMBER, "7").desired().expect("7 is a number");
         let expected = Desired {
             name: "demo".to_owned(),
+            namespace: String::new(),
             uid: "u1".into(),
             replicas: 5,
             volume_bytes: 1 << 30,

@@ -35,6 +35,7 @@ impl Demo {
     pub(crate) fn empty(replicas: u32) -> Self {
         let desired = Desired {
             name: "demo".to_owned(),
+            namespace: "graphs".to_owned(),
             uid: "cr".into(),
             replicas,
             volume_bytes: VOLUME_BYTES,

@@ -4,7 +4,7 @@ use super::Situation;
 use crate::{
     api::ByteQuantity,
     desired::MAX_VOTERS,
-    ids::{ClusterId, Ordinal},
+    ids::{ClusterId, MemberId, Ordinal},
     observed::{Answer, Container, MemberSeen, NodeHealth, VolumeSeen},
 };
 
@@ -118,11 +118,14 @@ impl Situation<'_> {
         if self.led().is_some() { remedy } else { "no member can be replaced without a leader".to_owned() }
     }
 
-    /// The commands that recover the cluster from one volume, once all other pods have empty ones.
-    pub(crate) fn recovery_commands(&self) -> String {
+    /// The commands that recover the cluster from one volume, and say which one to keep if there are several. `lost` are the
+    /// members whose addresses no pod has taken over.
+    pub(crate) fn recovery_commands(&self, lost: &[MemberId]) -> String {
+        let lost: Vec<_> = lost.iter().map(ToString::to_string).collect();
+        let flag = if lost.is_empty() { String::new() } else { format!(" --lost {}", lost.join(",")) };
         let (name, id) = (&self.desired.name, self.identity.cluster().map_or("ID", |id| id.0.as_str()));
         format!(
-            "see what would be lost with `kubectl silhouette ctl {name} cluster recover --dry-run`, repeat that with --yes in \
+            "see what would be lost with `kubectl silhouette ctl {name} cluster recover{flag} --dry-run`, repeat that with --yes in \
              place of --dry-run, and then run `kubectl annotate slc {name} --overwrite silhouette.dev/start-again-without={id}`"
         )
     }

@@ -2,8 +2,9 @@
 
 use super::Explanation;
 use crate::{
-    observed::{Answer, ClusterSeen, MemberSeen, Replica},
+    observed::{Answer, MemberSeen, Replica},
     plan::{BlockerCode, Identity, Plan, Situation},
+    resources::{self, Port},
 };
 
 /// Why the cluster needs manual action, if it does.
@@ -51,39 +52,62 @@ fn image_too_old(situation: &Situation<'_>) -> Option<Explanation> {
     Some(("ImageTooOld", message))
 }
 
-/// Whether the volumes are those of a cluster at other addresses. Nodes stop by themselves only if they reach their originals.
+/// Whether the volumes are those of a cluster at other addresses. Nodes stop by themselves only if they reach their
+/// originals, which TLS prevents.
 fn copied_volumes(situation: &Situation<'_>) -> Option<Explanation> {
     let Situation { desired, observed, .. } = situation;
-    let copy = observed.replicas.iter().find(|(_, replica)| replica.health.is_copy());
-    let copy =
-        copy.map(|(ordinal, _)| format!("the volume of {} is a copy of a running member's", desired.pod(*ordinal)));
-    let foreign = observed.cluster.iter().flat_map(ClusterSeen::taking_part).find_map(|member| {
-        let address = member.foreign_address.as_ref()?;
-        Some(format!("the member of {} has the foreign address {address}", desired.pod(member.ordinal)))
-    });
-    let message = format!(
-        "{}, as after a restore into another namespace; to make a separate cluster, keep one restored volume, delete the other \
-         claims with their pods, {}",
-        copy.or(foreign)?,
-        situation.recovery_commands()
-    );
-    Some(("CopiedVolumes", message))
+    let explain = |seen: String, advice: String| {
+        Some(("CopiedVolumes", format!("{seen}, as after a restore into another namespace; {advice}")))
+    };
+    if let Some((ordinal, _)) = observed.replicas.iter().find(|(_, replica)| replica.health.is_copy()) {
+        return explain(
+            format!("the volume of {} is a copy of a running member's", desired.pod(*ordinal)),
+            format!("to make a separate cluster, {}", situation.recovery_commands(&[])),
+        );
+    }
+    let cluster = observed.cluster.as_ref()?;
+    // A leader lets the operator replace the members whose volumes were not restored.
+    let mut remaining = cluster.taking_part().filter(|member| !(member.silent && has_lost_disk(situation, member)));
+    let (member, address) = remaining.find_map(|member| Some((member, member.foreign_address.as_ref()?)))?;
+    let seen = format!("the member of {} has the foreign address {address}", desired.pod(member.ordinal));
+    let (lost, present): (Vec<_>, Vec<_>) = cluster.members.iter().partition(|member| has_lost_disk(situation, member));
+    if present.iter().filter(|member| member.votes()).count() * 2 <= cluster.voters().count() {
+        let lost: Vec<_> = lost.iter().map(|member| member.id).collect();
+        let advice = format!(
+            "only a minority of the volumes is here; restore the others, or to make a separate cluster, {}",
+            situation.recovery_commands(&lost)
+        );
+        return explain(seen, advice);
+    }
+    // The command refuses empty nodes, and by default it gets all pods.
+    let endpoint = |member: &&MemberSeen| {
+        let (pod, service) = (desired.pod(member.ordinal), resources::headless_service(&desired.name));
+        format!("{pod}.{service}.{}.svc:{}", desired.namespace, Port::Client.number())
+    };
+    let endpoints: Vec<_> = present.iter().map(endpoint).collect();
+    let has_all_pods = endpoints.len() == observed.replicas.len();
+    let flag = if has_all_pods { String::new() } else { format!(" --endpoints {}", endpoints.join(",")) };
+    let command = format!("kubectl silhouette ctl {} cluster reconnect{flag}", desired.name);
+    explain(seen, format!("keep every volume, and once their pods run, continue the cluster here with `{command}`"))
 }
 
-/// Whether so many voters have lost their disks that the others are not a majority. Silence is not enough: a disk
-/// counts as lost only if it was replaced or its claim is gone.
+/// Silence is not enough: a disk counts as lost only if it was replaced or its claim is gone.
+fn has_lost_disk(situation: &Situation<'_>, member: &MemberSeen) -> bool {
+    match situation.observed.answer(member.ordinal) {
+        Answer::Uninitialised { .. } => true,
+        Answer::Member { member: other, .. } | Answer::Removed { member: other, .. } => *other != member.id,
+        Answer::Silent => situation.observed.claim(member.ordinal).is_none(),
+    }
+}
+
+/// Whether so many voters have lost their disks that the others are not a majority.
 fn quorum_lost(situation: &Situation<'_>) -> Option<Explanation> {
     let Some(cluster) = &situation.observed.cluster else { return nobody_has_the_data(situation) };
     if cluster.leader.is_some() {
         return None;
     }
-    let is_lost = |voter: &&MemberSeen| match situation.observed.answer(voter.ordinal) {
-        Answer::Uninitialised { .. } => true,
-        Answer::Member { member, .. } | Answer::Removed { member, .. } => *member != voter.id,
-        Answer::Silent => situation.observed.claim(voter.ordinal).is_none(),
-    };
-    let lost: Vec<String> =
-        cluster.voters().filter(is_lost).map(|voter| situation.desired.pod(voter.ordinal)).collect();
+    let lost = cluster.voters().filter(|voter| has_lost_disk(situation, voter));
+    let lost: Vec<String> = lost.map(|voter| situation.desired.pod(voter.ordinal)).collect();
     let voters = cluster.voters().count();
     ((voters - lost.len()) * 2 <= voters).then(|| {
         let message = format!(
@@ -91,7 +115,7 @@ fn quorum_lost(situation: &Situation<'_>) -> Option<Explanation> {
              volumes if they still exist; otherwise, to recover from a volume that is left, {}",
             lost.len(),
             lost.join(", "),
-            situation.recovery_commands()
+            situation.recovery_commands(&[])
         );
         ("QuorumLost", message)
     })

@@ -184,6 +184,44 @@ fn a_copy_and_a_member_with_a_foreign_address_are_never_ready() {
     }
 }
 
+/// The volumes come from another namespace, and their nodes cannot reach the originals.
+fn moved() -> Demo {
+    let mut demo = Demo::settled(3);
+    for id in 1..=3 {
+        demo.member(id).foreign_address = Some(format!("demo-{}.demo-headless.original.svc:7602", id - 1));
+    }
+    demo.lose_leader();
+    demo
+}
+
+#[test]
+fn a_majority_of_moved_volumes_is_reconnected_even_while_some_nodes_are_starting() {
+    let mut demo = moved();
+    for _ in ["all answer", "one answers"] {
+        assert!(demo.stalled().ends_with("`kubectl silhouette ctl demo cluster reconnect`"), "{}", demo.stalled());
+        (demo.replica(1).answer, demo.replica(2).answer) = (Answer::Silent, Answer::Silent);
+    }
+}
+
+#[test]
+fn an_empty_node_is_left_out_of_the_reconnection_and_then_replaces_its_member() {
+    let mut demo = moved();
+    demo.wipe(1);
+    let endpoints = "--endpoints demo-0.demo-headless.graphs.svc:7601,demo-2.demo-headless.graphs.svc:7601`";
+    assert!(demo.stalled().ends_with(endpoints), "{}", demo.stalled());
+    (demo.member(1).foreign_address, demo.member(3).foreign_address) = (None, None);
+    demo.cluster().leader = Some(MemberId(1));
+    assert!(demo.stalled().starts_with("NotStalled") && demo.next().starts_with("allocate demo-1"));
+}
+
+#[test]
+fn the_recovery_from_one_moved_volume_names_the_members_that_are_elsewhere() {
+    let mut demo = moved();
+    demo.wipe(1);
+    demo.wipe(2);
+    assert!(demo.stalled().contains(" --lost 2,3"), "{}", demo.stalled());
+}
+
 #[test]
 fn members_that_hold_up_the_cluster_version_are_named() {
     let mut demo = Demo::settled(3);

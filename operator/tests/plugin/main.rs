@@ -2,6 +2,11 @@
 
 use std::{env, fs, path::Path, process::Command};
 
+/// How the plugin runs `silhouettectl`.
+const CONTROL: &str = "exec --stdin demo-2 --container silhouette-server -- silhouettectl --endpoints \
+                       demo-0.demo-headless.graphs.svc:7601,demo-1.demo-headless.graphs.svc:7601,\
+                       demo-2.demo-headless.graphs.svc:7601";
+
 /// Runs the plugin with this shell command in place of `silhouettectl`. Returns whether it succeeded, and its calls.
 fn run(arguments: &str, silhouettectl: &str) -> (bool, Vec<String>) {
     let (folder, calls) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::NamedTempFile::new().expect("a file"));
@@ -21,4 +26,11 @@ fn run(arguments: &str, silhouettectl: &str) -> (bool, Vec<String>) {
 fn a_member_is_replaced_together_with_the_id_of_its_cluster() {
     let (_, calls) = run("replace demo 3", "");
     assert_eq!(calls, ["annotate slc demo --overwrite silhouette.dev/replace-member=c1/3"]);
+}
+
+#[test]
+fn every_pod_is_asked_unless_the_user_names_endpoints() {
+    assert_eq!(run("ctl demo cluster status", "").1, [format!("{CONTROL} cluster status")]);
+    let (_, calls) = run("ctl demo cluster status --endpoints a:1", "");
+    assert!(calls[0].ends_with("-- silhouettectl cluster status --endpoints a:1"), "{calls:?}");
 }

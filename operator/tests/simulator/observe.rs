@@ -22,6 +22,7 @@ pub(crate) fn desired(world: &World) -> Desired {
     let resource = &world.resource;
     Desired {
         name: "demo".to_owned(),
+        namespace: "graphs".to_owned(),
         uid: Uid(resource.uid.clone()),
         replicas: resource.replicas,
         volume_bytes: resource.size << 30,

@@ -500,9 +500,7 @@ spec:
                     minimum: 5.0
                     type: integer
                   names:
-                    description: |-
-                      Additional host names and IP addresses in the certificate that the operator issues to mirrors; `[]` for none.
-                      Default: `tls.names`. With that default, a compromised mirror could pose as a node.
+                    description: 'Additional host names and IP addresses in the certificate that the operator issues to mirrors. Default: none.'
                     items:
                       maxLength: 253
                       minLength: 1
@@ -928,7 +926,7 @@ spec:
                     - Disabled
                     type: string
                   operatorNamespace:
-                    description: 'Namespace of the operator. Default: pods with the operator''s label may connect from any namespace.'
+                    description: 'Namespace from which pods with the operator''s label may connect. Default: the operator''s own.'
                     maxLength: 63
                     minLength: 1
                     type: string

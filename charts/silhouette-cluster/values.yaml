@@ -172,7 +172,7 @@ networkPolicy:
   # -- Pods that may read metrics. An empty list admits every pod.
   metrics: []
   # -- Namespace from which the operator may connect.
-  # @default -- any
+  # @default -- the operator's own
   operatorNamespace: ""
 
 scheduling:

@@ -44,7 +44,6 @@ spec:
       rounds: [graphs/*]
   # This takes effect only where the network enforces policies.
   networkPolicy:
-    operatorNamespace: silhouette-system
     clients:
       - podSelector:
           matchLabels:

@@ -11,8 +11,10 @@ use parking_lot::Mutex;
 use tokio::sync::broadcast;
 
 use crate::{
+    api::SilhouetteCluster,
     ids::ResourceVersion,
     nodes::{Nodes, Timeouts},
+    resources::{Children, ResourcesError},
     tls::{KeySource, Security},
 };
 
@@ -85,6 +87,12 @@ impl Context {
         let Some(caches) = self.caches.as_deref() else { return Ok(None) };
         caches.wait_until_synced(namespace).await?;
         Ok(Some(caches))
+    }
+
+    /// The objects of a resource, for the place where the operator runs. In a pod, the client's default namespace is the pod's.
+    pub(crate) fn children(&self, cluster: &SilhouetteCluster) -> Result<Children, ResourcesError> {
+        let children = Children::for_operator_in(cluster, Some(self.client.default_namespace()))?;
+        Ok(children.for_platform(self.platform.pod_ip))
     }
 
     /// The cache of objects that were compared with the spec.

@@ -36,7 +36,7 @@ use crate::{
     outcome,
     plan::{Action, MemberChange},
     resources,
-    resources::{Children, FIELD_MANAGER, ResourcesError},
+    resources::{FIELD_MANAGER, ResourcesError},
     tls,
 };
 
@@ -47,8 +47,7 @@ use crate::{
 pub async fn carry_out(context: &Context, cluster: &SilhouetteCluster, action: &Action) -> Result<(), Error> {
     let (client, name) = (&context.client, cluster.name_any());
     let namespace = cluster.namespace().unwrap_or_default();
-    let children = || Ok::<_, Error>(Children::of(cluster)?.for_platform(context.platform.pod_ip));
-    let objects = || Ok::<_, Error>(Objects::new(client, &namespace, &name, children()?));
+    let objects = || Ok::<_, Error>(Objects::new(client, &namespace, &name, context.children(cluster)?));
     let claims = || Claims::new(client, &namespace, &name);
     let members = Members { context, resource: cluster };
     let pods = || Api::namespaced(client.clone(), &namespace);

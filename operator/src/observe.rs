@@ -38,7 +38,7 @@ use crate::{
     ids::{ClusterId, MemberId, Ordinal, Uid},
     nodes::{Node, NodeError, NodeReport, PodAddress},
     observed::{Observed, Replica, TlsSeen},
-    resources::{Children, ResourcesError},
+    resources::ResourcesError,
 };
 
 /// Where an observation reads objects from.
@@ -58,7 +58,7 @@ pub async fn observe_cluster(
     mode: ReadMode,
 ) -> Result<Observed, ObserveError> {
     let subject = Subject::of(cluster)?;
-    let children = Children::of(cluster)?.for_platform(context.platform.pod_ip);
+    let children = context.children(cluster)?;
     let objects = Objects::read(context, subject, &children, mode).await?;
     let tls = encryption::read(context, cluster, &objects, mode).await?;
     let warnings = context.caches(subject.namespace).await?.filter(|_| mode == ReadMode::Cached).map(Caches::warnings);

@@ -195,16 +195,6 @@ impl ClusterEvent {
         }
         events
     }
-
-    /// The advice for mirrors whose certificate has these names of the nodes.
-    pub(crate) fn of_shared_names(names: &[String]) -> Self {
-        let note = format!(
-            "a compromised mirror could pose as the nodes at {}; list only the mirrors' own names in mirrors.names, or set it \
-             to []",
-            names.join(", ")
-        );
-        Self { reason: Reason::MirrorsShareNames, note, action: OBSERVE, pod: None }
-    }
 }
 
 /// Declares the reasons, each with its description and severity.
@@ -319,8 +309,6 @@ reasons! {
     ListsUnreadable, Warning;
     /// Every list is fresh.
     ListsFresh, Normal;
-    /// The mirrors' certificate has names from `tls.names`. Set `mirrors.names`.
-    MirrorsShareNames, Warning;
 }
 
 const fn reason_for_action(action: &Action) -> Reason {

@@ -34,7 +34,6 @@ use std::{
 };
 
 pub use credentials::{Bearer, Credentials, Outcome, Survey};
-pub(crate) use hosts::shared_with_mirrors;
 pub use issuer::KeysUrl;
 pub use keys::KeySource;
 use kube::{Api, Client, ResourceExt as _, api::ObjectMeta};

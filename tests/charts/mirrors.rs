@@ -49,7 +49,7 @@ fn the_operator_is_asked_for_the_host_of_the_tls_route_unless_mirrors_have_their
     let (nodes, mirrors) = ("nodes.example", "programs.lists.example");
     let cases = [
         ("tlsRoute.parentRefs[0].name=public,tlsRoute.hostname=nodes.example", json!([[nodes], [mirrors]])),
-        ("tls.names={nodes.example}", json!([[nodes], [nodes, mirrors]])),
+        ("tls.names={nodes.example}", json!([[nodes], [mirrors]])),
         ("tls.names={nodes.example},mirrors.names={a.example}", json!([[nodes], ["a.example", mirrors]])),
         ("mirrors.secretName=corp", json!([null, null])),
     ];

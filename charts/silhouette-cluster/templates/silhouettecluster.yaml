@@ -58,12 +58,8 @@ spec:
   {{- end }}
   {{- /* The host of each route goes only into the certificate of the pods behind it. */}}
   {{- $mirrors := deepCopy (.Values.mirrors | default dict) }}
-  {{- if and (or (.Values.tlsRoute).parentRefs (.Values.mirrorTlsRoute).parentRefs) (not $mirrors.secretName) }}
-  {{- $names := dig "names" .Values.tls.names $mirrors | default list }}
-  {{- if (.Values.mirrorTlsRoute).parentRefs }}
-  {{- $names = append $names .Values.mirrorTlsRoute.hostname | uniq }}
-  {{- end }}
-  {{- $_ := set $mirrors "names" $names }}
+  {{- if and (.Values.mirrorTlsRoute).parentRefs (not $mirrors.secretName) }}
+  {{- $_ := set $mirrors "names" (append ($mirrors.names | default list) .Values.mirrorTlsRoute.hostname | uniq) }}
   {{- end }}
   tls:
     {{- toYaml $tls | nindent 4 }}

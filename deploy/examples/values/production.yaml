@@ -16,7 +16,6 @@ access:
   - {serviceAccount: {name: worker}, role: Worker, worker: "w{completion}", rounds: [graphs/*], memory: 2Gi, openRounds: 16}
   - {serviceAccount: {name: reader}, role: Reader, rounds: [graphs/*]}
 networkPolicy:
-  operatorNamespace: silhouette-system
   clients:
     - podSelector: {matchLabels: {app: worker}}
 # With this label, the network policy admits the pod of `helm test`.

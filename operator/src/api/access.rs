@@ -76,7 +76,7 @@ pub struct NetworkPolicySection {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "atomic"))]
     pub metrics: Vec<Peer>,
-    /// Namespace of the operator. Default: pods with the operator's label may connect from any namespace.
+    /// Namespace from which pods with the operator's label may connect. Default: the operator's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub operator_namespace: Option<String>,

@@ -48,8 +48,7 @@ pub struct MirrorsSection {
         "must be origins such as https://app.example: in lower case, without a path, a final slash or a default port"
     ))]
     pub origins: Vec<String>,
-    /// Additional host names and IP addresses in the certificate that the operator issues to mirrors; `[]` for none.
-    /// Default: `tls.names`. With that default, a compromised mirror could pose as a node.
+    /// Additional host names and IP addresses in the certificate that the operator issues to mirrors. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 253)), extend("x-kubernetes-list-type" = "atomic"))]
     #[x_kube(validation = (

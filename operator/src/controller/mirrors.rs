@@ -33,7 +33,7 @@ use crate::{
     observe::{obstacle_of_pod, unscheduled},
     observed::TlsSeen,
     resources::{self, MirrorObjects},
-    tls::{Error, mirror_secret, shared_with_mirrors},
+    tls::{Error, mirror_secret},
 };
 
 /// The state of a cluster's mirrors.
@@ -42,8 +42,6 @@ pub(super) struct MirrorsSeen {
     /// How many are ready, and how many are wanted; `None` without a Deployment.
     pub(super) count: Option<(i32, i32)>,
     pub(super) problem: Option<Problem>,
-    /// The nodes' names in the mirrors' certificate. They are reported only until a new spec has been applied.
-    pub(super) shared_names: Vec<String>,
 }
 
 /// What the objects depend on: the uid and generation of the resource, whether it is paused, and the nodes' Secret.
@@ -77,11 +75,10 @@ impl Mirrors {
                 if error.needs_manual_action() { stalled("MirrorsRefused", message) } else { pending(message) };
             MirrorsSeen { problem: Some(problem), ..MirrorsSeen::default() }
         });
-        let is_new = self.0.lock().get(&key).is_none_or(|(known, ..)| *known != inputs);
         if seen.problem.is_none() {
             self.0.lock().insert(key, (inputs, Instant::now(), seen.clone()));
         }
-        MirrorsSeen { shared_names: if is_new { shared_with_mirrors(cluster) } else { Vec::new() }, ..seen }
+        seen
     }
 
     pub(super) fn forget(&self, cluster: &str) {
@@ -217,7 +214,7 @@ async fn observe(objects: &Objects<'_>, deployment: &Deployment) -> MirrorsSeen 
             pending(format!("{problem}; {advice}"))
         }
     });
-    MirrorsSeen { count: Some((ready, wanted)), problem, ..MirrorsSeen::default() }
+    MirrorsSeen { count: Some((ready, wanted)), problem }
 }
 
 /// What keeps a mirror's pod from running, if that is known.

@@ -141,9 +141,6 @@ impl Controller {
             conditions = conditions.stalled_by(OPERATOR_REFUSED, lockout);
         }
         let mirrors = self.mirrors.reconcile(&self.context, cluster, &desired, &observed.tls).await;
-        if !mirrors.shared_names.is_empty() {
-            self.record_event(cluster, &ClusterEvent::of_shared_names(&mirrors.shared_names)).await;
-        }
         let lists = self.lists.reconcile(&self.context, cluster, &desired, &observed).await;
         let problems = [mirrors.problem, lists.problem].into_iter().flatten();
         if conditions.holds(ConditionKind::Ready)

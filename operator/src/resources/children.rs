@@ -46,8 +46,13 @@ pub struct Children {
 }
 
 impl Children {
-    /// Builds the objects of a resource.
+    /// Builds the objects of a resource, for an operator in the same namespace.
     pub fn of(cluster: &SilhouetteCluster) -> Result<Self, ResourcesError> {
+        Self::for_operator_in(cluster, None)
+    }
+
+    /// Builds the objects of a resource, for an operator in this namespace or else in the resource's.
+    pub fn for_operator_in(cluster: &SilhouetteCluster, namespace: Option<&str>) -> Result<Self, ResourcesError> {
         let subject = Subject::of(cluster)?;
         let configuration = config_map(subject, &configuration(subject)?);
         let config_map = configuration.metadata.name.clone().unwrap_or_default();
@@ -58,7 +63,7 @@ impl Children {
             (Child::Service, rendered(&services::service(subject))?),
             (Child::RetrievalService, rendered(&services::retrieval_service(subject))?),
         ]);
-        if let Some(policy) = network_policy(subject) {
+        if let Some(policy) = network_policy(subject, namespace) {
             objects.insert(Child::NetworkPolicy, rendered(&policy)?);
         }
         Ok(Self {

@@ -92,7 +92,7 @@ pub(super) fn retrieval_service(subject: Subject<'_>) -> Service {
 /// `None` if the user manages access.
 ///
 /// Kubernetes' probes come from the pod's own Kubernetes node, which network plugins always allow.
-pub(super) fn network_policy(subject: Subject<'_>) -> Option<NetworkPolicy> {
+pub(super) fn network_policy(subject: Subject<'_>, operator_namespace: Option<&str>) -> Option<NetworkPolicy> {
     let section = &subject.spec.network_policy;
     match section.mode {
         NetworkPolicyMode::Managed => {}
@@ -101,7 +101,7 @@ pub(super) fn network_policy(subject: Subject<'_>) -> Option<NetworkPolicy> {
     let nodes = NetworkPolicyPeer { pod_selector: Some(subject.selector()), ..NetworkPolicyPeer::default() };
     let mut rules = vec![
         rule([Port::Peer, Port::Client], Some(vec![nodes])),
-        rule([Port::Client], Some(vec![operator(section.operator_namespace.as_deref())])),
+        rule([Port::Client], Some(vec![operator(section.operator_namespace.as_deref().or(operator_namespace))])),
         rule([Port::Client], named(&section.clients)),
         rule([Port::Http], named(&section.metrics)),
     ];
@@ -138,12 +138,13 @@ pub(super) fn rule<const PORTS: usize>(
     NetworkPolicyIngressRule { ports: Some(ports.into()), from }
 }
 
-/// The operator's pods, in this namespace or else in any.
+/// The operator's pods, in this namespace or else in the cluster's. Anyone can give a pod the operator's label.
 fn operator(namespace: Option<&str>) -> NetworkPolicyPeer {
     let namespace = namespace.map(|name| BTreeMap::from([("kubernetes.io/metadata.name".to_owned(), name.to_owned())]));
     let name = BTreeMap::from([(labels::NAME.to_owned(), labels::OPERATOR.to_owned())]);
     NetworkPolicyPeer {
-        namespace_selector: Some(LabelSelector { match_labels: namespace, match_expressions: None }),
+        namespace_selector: namespace
+            .map(|labels| LabelSelector { match_labels: Some(labels), match_expressions: None }),
         pod_selector: Some(LabelSelector { match_labels: Some(name), match_expressions: None }),
         ip_block: None,
     }

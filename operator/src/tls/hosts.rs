@@ -52,27 +52,15 @@ fn generated(cluster: &SilhouetteCluster, omitted: &[NameKind]) -> Vec<String> {
 }
 
 /// The hosts of the certificate that the operator issues to mirrors: the names of their Service, the local ones, and
-/// those of the spec. `node_hosts` are left out, since they make a certificate that of a node.
+/// `mirrors.names`. `node_hosts` are left out, since they make a certificate that of a node.
 pub(super) fn of_mirrors(cluster: &SilhouetteCluster, node_hosts: &BTreeSet<String>) -> BTreeSet<String> {
     let (service, namespace) = (resources::mirror(&cluster.name_any()), cluster.namespace().unwrap_or_default());
     let qualified = ["", ".svc", ".svc.cluster.local"].map(|domain| format!("{service}.{namespace}{domain}"));
-    let names = configured_for_mirrors(cluster)
+    let listed = cluster.spec.mirrors.iter().flat_map(|mirrors| mirrors.names.iter().flatten());
+    let names = listed
+        .map(|name| normal_form(name))
         .filter(|name| !node_hosts.iter().any(|host| covers(slice::from_ref(name), host)));
     [service].into_iter().chain(qualified).chain(LOOPBACK.map(str::to_owned)).chain(names).collect()
-}
-
-/// `mirrors.names`, or else `tls.names`.
-fn configured_for_mirrors(cluster: &SilhouetteCluster) -> impl Iterator<Item = String> {
-    let own = cluster.spec.mirrors.as_ref().and_then(|mirrors| mirrors.names.as_ref());
-    own.unwrap_or(&cluster.spec.tls.names).iter().map(|name| normal_form(name))
-}
-
-/// The nodes' names in the spec for which the operator also issues a certificate to mirrors.
-pub(crate) fn shared_with_mirrors(cluster: &SilhouetteCluster) -> Vec<String> {
-    let is_issued = cluster.spec.tls.mode == TlsMode::Managed
-        && cluster.spec.mirrors.as_ref().is_some_and(|mirrors| mirrors.secret_name.is_none());
-    let of_mirrors: Vec<_> = configured_for_mirrors(cluster).collect();
-    configured(cluster, cluster.spec.replicas).filter(|name| is_issued && covers(&of_mirrors, name)).collect()
 }
 
 /// The addresses that this many pods advertise, if the spec sets them, and `tls.names`.
@@ -212,7 +200,9 @@ mod tests {
 
     #[test]
     fn mirrors_get_the_additional_names_unless_one_would_make_them_nodes() {
-        let cluster = cluster(&json!({ "mode": "Managed", "names": ["list.example", "*.corp.example"] }));
+        let mut cluster = cluster(&json!({ "mode": "Managed" }));
+        cluster.spec.mirrors =
+            serde_json::from_value(json!({ "names": ["list.example", "*.corp.example"] })).expect("mirrors");
         let all = of_mirrors(&cluster, &BTreeSet::new());
         assert!(all.contains("list.example") && all.contains("*.corp.example"));
         let fewer = of_mirrors(&cluster, &BTreeSet::from(["nodes.corp.example".to_owned()]));
@@ -220,12 +210,11 @@ mod tests {
     }
 
     #[test]
-    fn mirrors_with_names_of_their_own_share_none_with_the_nodes() {
+    fn mirrors_and_nodes_get_none_of_each_others_names() {
         let mut cluster = cluster(&json!({ "mode": "Managed", "names": ["nodes.example"] }));
-        for (names, is_shared) in [(Value::Null, true), (json!([]), false), (json!(["list.example"]), false)] {
+        for names in [Value::Null, json!([]), json!(["list.example"])] {
             cluster.spec.mirrors = serde_json::from_value(json!({ "names": names })).expect("mirrors");
-            assert_eq!(of_mirrors(&cluster, &BTreeSet::new()).contains("nodes.example"), is_shared);
-            assert_eq!(shared_with_mirrors(&cluster) == ["nodes.example"], is_shared);
+            assert!(!of_mirrors(&cluster, &BTreeSet::new()).contains("nodes.example"));
         }
         assert!(of_mirrors(&cluster, &BTreeSet::new()).contains("list.example"));
         assert!(!covers(&requested(&cluster), "list.example"));

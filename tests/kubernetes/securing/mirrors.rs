@@ -36,7 +36,7 @@ async fn run_mirror(fixture: &mut Fixture) -> Result<()> {
         fs::write(mounted.join(name), content.0)?;
     }
     let certificate = Certificate::read_all("tls.crt", &fs::read(mounted.join("tls.crt"))?)?.remove(0);
-    ensure!(certificate.hosts.iter().any(|host| host == "list.example"), "it lacks tls.names: {certificate:?}");
+    ensure!(certificate.hosts.iter().all(|host| host != "nodes.example"), "it has tls.names: {certificate:?}");
     let token = within(TIME_LIMIT, "the mirrors have an account", async || fixture.token(NAME).await).await?;
     fs::write(mounted.join("token"), &token)?;
     fixture.until_refused(&token, "may not call").await.context("a mirror may make other calls than its own")?;
@@ -54,16 +54,15 @@ async fn run_mirror(fixture: &mut Fixture) -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn mirrors_come_and_go_without_a_restart_and_an_autoscaler_keeps_their_number() -> Result<()> {
     let mut fixture =
-        Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed", "names": [own_host(), "list.example"] }))
+        Fixture::new(Namespace::new().await?, &json!({ "mode": "Managed", "names": [own_host(), "nodes.example"] }))
             .await?;
     let _operator = fixture.operator(&[]).await?;
     fixture.run(Version::Current).await?;
     let (pods, deployments) = (fixture.namespace.api::<Pod>(), fixture.namespace.api::<Deployment>());
     let node = pods.get("demo-0").await?.uid();
 
-    fixture.edit(&json!({ "spec": { "mirrors": { "publicSeries": ["blocklist"] } } })).await?;
+    fixture.edit(&json!({ "spec": { "mirrors": { "publicSeries": ["blocklist"], "names": [own_host()] } } })).await?;
     run_mirror(&mut fixture).await?;
-    fixture.until_event("MirrorsShareNames").await?;
     fixture.edit(&json!({ "spec": { "mirrors": { "names": ["mirrors.example"] } } })).await?;
     within(TIME_LIMIT, "the mirrors have only their own name", async || {
         let files = fixture.namespace.api::<Secret>().get(NAME).await?.data.unwrap_or_default();

@@ -5,7 +5,10 @@ use serde_json::{Value, json};
 use super::{CHILDREN, FULL, MINIMAL, children, cluster, objects, set};
 use crate::{
     api::{ByteQuantity, NetworkPolicyMode, PodUser, SilhouetteCluster},
+    context::Context,
     ids::Ordinal,
+    mock_api_server::MockApiServer,
+    nodes::Timeouts,
     observed::Child,
     resources::{Children, ResourcesError},
 };
@@ -274,6 +277,20 @@ fn nodes_listen_on_ipv6_if_the_operators_first_address_is_ipv6() {
     let ipv6 = arguments(Some("fd00::7"));
     for flag in ["--client-addr=[::]:7601", "--peer-addr=[::]:7602", "--http-addr=[::]:7603"] {
         assert!(ipv6.contains(flag) && !ipv6.contains("0.0.0.0"), "{ipv6}");
+    }
+}
+
+#[tokio::test]
+async fn the_operator_is_admitted_only_from_its_own_namespace_or_from_the_one_in_the_spec() {
+    let context = Context::without_caches(MockApiServer::default().client(), Timeouts::default());
+    for (in_spec, admitted) in [(None, "ns"), (Some("elsewhere"), "elsewhere")] {
+        let mut cluster = cluster(MINIMAL);
+        cluster.spec.network_policy.operator_namespace = in_spec.map(str::to_owned);
+        let policy = context.children(&cluster).expect("all objects").apply(Child::NetworkPolicy).expect("a policy");
+        assert_eq!(
+            policy["spec"]["ingress"][1]["from"][0]["namespaceSelector"],
+            json!({ "matchLabels": { "kubernetes.io/metadata.name": admitted } })
+        );
     }
 }
 

@@ -378,7 +378,7 @@ spec:
                     minKeys:
                       description: |-
                         Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, or less
-                        than half as long as the list in service.
+                        than half as long as the list in service. If the nodes have lost that list, `status.lists[].minKeys` applies.
                       format: int64
                       maximum: 1099511627776.0
                       minimum: 0.0
@@ -550,8 +550,8 @@ spec:
                     rule: '!has(self.publicKey) || has(self.signingKeySecretName)'
                   - message: 'publicDownloads needs public: true'
                     rule: '!has(self.publicDownloads) || !self.publicDownloads || (has(self.public) && self.public)'
-                  - message: column, minKeys and signingKeySecretName are for hashed lists, so they need keys
-                    rule: has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))
+                  - message: column and signingKeySecretName are for hashed lists, so they need keys
+                    rule: has(self.keys) || !(has(self.column) || has(self.signingKeySecretName))
                   - message: sources, allowlists and allow are for hashed lists, so they need keys
                     rule: has(self.keys) || !(has(self.sources) || has(self.allowlists) || has(self.allow))
                 maxItems: 16
@@ -1767,6 +1767,13 @@ spec:
                       description: When a Job last published the list.
                       format: date-time
                       type: string
+                    minKeys:
+                      description: |-
+                        The fewest keys that a Job accepts while the list is missing, as after a rebuild. It follows from the size of the last
+                        list in service. The entry's `minKeys` overrides it.
+                      format: int64
+                      minimum: 0.0
+                      type: integer
                     missingSince:
                       description: When the list went missing from the nodes.
                       format: date-time

@@ -58,7 +58,7 @@ async fn lose_two_volumes(sandbox: &Sandbox) -> Result<()> {
         sandbox.wipe_disk(pod).await?;
     }
     sandbox.kubectl(&["annotate", "slc/demo", "silhouette.dev/pause-reconciliation-"]).await?;
-    sandbox.until_reported("Stalled", "QuorumLost", "cluster recover").await.map(drop)
+    sandbox.until_reported("Stalled", "QuorumLost", "kubectl silhouette recover demo").await.map(drop)
 }
 
 #[tokio::test]

@@ -30,8 +30,8 @@ use super::{PodTemplate, ResourcesSection};
         "publicDownloads needs public: true"
     ),
     validation = (
-        "has(self.keys) || !(has(self.column) || has(self.minKeys) || has(self.signingKeySecretName))",
-        "column, minKeys and signingKeySecretName are for hashed lists, so they need keys"
+        "has(self.keys) || !(has(self.column) || has(self.signingKeySecretName))",
+        "column and signingKeySecretName are for hashed lists, so they need keys"
     ),
     validation = (
         "has(self.keys) || !(has(self.sources) || has(self.allowlists) || has(self.allow))",
@@ -94,7 +94,7 @@ pub struct ListEntry {
     #[schemars(length(min = 1, max = 256))]
     pub column: Option<String>,
     /// Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, or less
-    /// than half as long as the list in service.
+    /// than half as long as the list in service. If the nodes have lost that list, `status.lists[].minKeys` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_099_511_627_776_u64))]
     pub min_keys: Option<u64>,
@@ -247,6 +247,10 @@ pub struct ListStatus {
     /// An upper bound on the number of entries in the list. Short lists show 1,024.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entries: Option<i64>,
+    /// The fewest keys that a Job accepts while the list is missing, as after a rebuild. It follows from the size of the last
+    /// list in service. The entry's `minKeys` overrides it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min_keys: Option<u64>,
     /// The public key of the list's signer. While the list is missing, this is the key of the last list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<String>,
@@ -291,6 +295,11 @@ pub struct ListStatus {
 }
 
 impl ListStatus {
+    /// The fewest keys to accept while the nodes have no list to compare with. Mirrors may still serve the last one.
+    pub(crate) fn min_keys_while_missing(&self) -> Option<u64> {
+        self.min_keys.filter(|_| self.missing_since.is_some())
+    }
+
     /// When the last attempt succeeded or failed.
     pub(crate) fn last_attempt_time(&self) -> Option<Timestamp> {
         let failed = self.last_failure.as_ref().map(|failure| failure.time.0);

@@ -178,6 +178,7 @@ impl Pass<'_> {
             let obstacles = attempts.obstacles(self.context, now).await;
             attempts.update(status, obstacles);
             let list = answer.iter().flatten().find(|list| list.series == entry.name);
+            let min_keys = status.min_keys_while_missing();
             if let Some(list) = list {
                 in_service::describe(status, entry, list, &Time(now));
             }
@@ -188,7 +189,9 @@ impl Pass<'_> {
             } else {
                 list.map(|list| !in_service::is_served(list) || needs_replacement(entry, status, now))
             };
-            let list_jobs = ListJobs { pass: self, entry, status, cron_job, attempts: &attempts, needs_job, now };
+            let is_due = self.is_due || min_keys != status.min_keys_while_missing();
+            let list_jobs =
+                ListJobs { pass: self, entry, status, cron_job, attempts: &attempts, needs_job, is_due, now };
             match Box::pin(list_jobs.reconcile(recorded)).await {
                 Ok(()) if self.is_paused => {}
                 Ok(()) => status.refusal = None,

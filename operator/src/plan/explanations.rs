@@ -118,16 +118,12 @@ impl Situation<'_> {
         if self.led().is_some() { remedy } else { "no member can be replaced without a leader".to_owned() }
     }
 
-    /// The commands that recover the cluster from one volume, and say which one to keep if there are several. `lost` are the
-    /// members whose addresses no pod has taken over.
-    pub(crate) fn recovery_commands(&self, lost: &[MemberId]) -> String {
+    /// The command that recovers the cluster from one volume, and says which one to keep if there are several. `lost` are
+    /// the members whose addresses no pod has taken over.
+    pub(crate) fn recovery_command(&self, lost: &[MemberId]) -> String {
         let lost: Vec<_> = lost.iter().map(ToString::to_string).collect();
         let flag = if lost.is_empty() { String::new() } else { format!(" --lost {}", lost.join(",")) };
-        let (name, id) = (&self.desired.name, self.identity.cluster().map_or("ID", |id| id.0.as_str()));
-        format!(
-            "see what would be lost with `kubectl silhouette ctl {name} cluster recover{flag} --dry-run`, repeat that with --yes in \
-             place of --dry-run, and then run `kubectl annotate slc {name} --overwrite silhouette.dev/start-again-without={id}`"
-        )
+        format!("run `kubectl silhouette recover {}{flag}`", self.desired.name)
     }
 
     /// Which clusters are in conflict, and what would help. The volumes of a recovered cluster must not be taken for strays.

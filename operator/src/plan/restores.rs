@@ -42,7 +42,7 @@ impl Situation<'_> {
         Some(format!(
             "to keep those rounds in place of the writes since the restore, delete the claims and pods of {}, and {}",
             restored.join(" and "),
-            self.recovery_commands(&[])
+            self.recovery_command(&[])
         ))
     }
 }

@@ -87,18 +87,22 @@ pub struct ListObjects {
 }
 
 impl ListObjects {
-    /// `with_headers` names those of the Secrets with a source's URL that also have headers.
+    /// `with_headers` names those of the Secrets with a source's URL that also have headers. `min_keys` applies unless the
+    /// entry has a minimum of its own.
     pub fn of(
         cluster: &SilhouetteCluster,
         entry: &ListEntry,
         with_headers: &BTreeSet<String>,
+        min_keys: Option<u64>,
     ) -> Result<Self, ResourcesError> {
         let subject = Subject::of(cluster)?;
         let name = list(subject.name, &entry.name);
         let mut metadata = subject.metadata_of(labels::LIST, &name);
         let own = [(labels::LIST_OF, subject.name), (labels::LIST_NAME, &name)];
         metadata.labels.get_or_insert_default().extend(own.map(|(label, value)| (label.to_owned(), value.to_owned())));
-        let template = list_template(subject, entry, with_headers, metadata.clone())?;
+        let has_flag = entry.args.iter().any(|argument| argument.starts_with("--min-keys"));
+        let with_minimum = ListEntry { min_keys: entry.min_keys.or(min_keys.filter(|_| !has_flag)), ..entry.clone() };
+        let template = list_template(subject, &with_minimum, with_headers, metadata.clone())?;
         let mut annotations = metadata.annotations.clone().unwrap_or_default();
         let hash = short_hash("silhouette.dev v1 operator job template", &template.to_string());
         annotations.insert(labels::JOB_TEMPLATE.to_owned(), hash);

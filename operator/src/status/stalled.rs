@@ -62,7 +62,7 @@ fn copied_volumes(situation: &Situation<'_>) -> Option<Explanation> {
     if let Some((ordinal, _)) = observed.replicas.iter().find(|(_, replica)| replica.health.is_copy()) {
         return explain(
             format!("the volume of {} is a copy of a running member's", desired.pod(*ordinal)),
-            format!("to make a separate cluster, {}", situation.recovery_commands(&[])),
+            format!("to make a separate cluster, {}", situation.recovery_command(&[])),
         );
     }
     let cluster = observed.cluster.as_ref()?;
@@ -75,7 +75,7 @@ fn copied_volumes(situation: &Situation<'_>) -> Option<Explanation> {
         let lost: Vec<_> = lost.iter().map(|member| member.id).collect();
         let advice = format!(
             "only a minority of the volumes is here; restore the others, or to make a separate cluster, {}",
-            situation.recovery_commands(&lost)
+            situation.recovery_command(&lost)
         );
         return explain(seen, advice);
     }
@@ -115,7 +115,7 @@ fn quorum_lost(situation: &Situation<'_>) -> Option<Explanation> {
              volumes if they still exist; otherwise, to recover from a volume that is left, {}",
             lost.len(),
             lost.join(", "),
-            situation.recovery_commands(&[])
+            situation.recovery_command(&[])
         );
         ("QuorumLost", message)
     })

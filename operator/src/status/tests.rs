@@ -166,9 +166,8 @@ fn a_lost_quorum_of_disks_stalls() {
     assert_eq!(
         shown(&demo, ConditionKind::Stalled),
         "Stalled=True QuorumLost: 2 of 3 voters have lost their disks (demo-1, demo-2), and a majority is needed; \
-         restore their original volumes if they still exist; otherwise, to recover from a volume that is left, see what \
-         would be lost with `kubectl silhouette ctl demo cluster recover --dry-run`, repeat that with --yes in place of \
-         --dry-run, and then run `kubectl annotate slc demo --overwrite silhouette.dev/start-again-without=c1`"
+         restore their original volumes if they still exist; otherwise, to recover from a volume that is left, run \
+         `kubectl silhouette recover demo`"
     );
 }
 

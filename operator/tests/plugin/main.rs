@@ -34,3 +34,31 @@ fn every_pod_is_asked_unless_the_user_names_endpoints() {
     let (_, calls) = run("ctl demo cluster status --endpoints a:1", "");
     assert!(calls[0].ends_with("-- silhouettectl cluster status --endpoints a:1"), "{calls:?}");
 }
+
+#[test]
+fn a_recovery_gives_the_old_cluster_up_and_waits_for_the_new_one() {
+    let expected = [
+        &format!("{CONTROL} cluster recover --lost 2,3 --yes --output json"),
+        "annotate slc demo --overwrite silhouette.dev/replace-member-",
+        "annotate slc demo --overwrite silhouette.dev/start-again-without=c1",
+        "wait --for=condition=Ready slc/demo --timeout=30m",
+    ];
+    let (has_succeeded, calls) = run("recover demo --lost 2,3 --yes", r#"echo '{"clusterId": "recovered-1"}'"#);
+    assert!(has_succeeded);
+    assert_eq!(calls, expected);
+}
+
+#[test]
+fn a_dry_run_or_an_unanswered_question_changes_nothing() {
+    let dry_run = vec![format!("{CONTROL} cluster recover --dry-run")];
+    assert_eq!(run("recover demo --dry-run --yes", ""), (true, dry_run.clone()));
+    assert_eq!(run("recover demo", ""), (false, dry_run));
+}
+
+#[test]
+fn a_cluster_is_not_given_up_if_the_nodes_refuse_or_still_have_its_id() {
+    let (has_succeeded, calls) = run("recover demo --yes", "exit 5");
+    assert!(!has_succeeded && calls.len() == 1, "{calls:?}");
+    let (has_succeeded, calls) = run("recover demo --yes", r#"echo '{"clusterId": "c1"}'"#);
+    assert!(has_succeeded && !calls.concat().contains("start-again-without"), "{calls:?}");
+}

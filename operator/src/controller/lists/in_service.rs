@@ -11,12 +11,24 @@ use crate::{
     observed::Observed,
 };
 
-/// The lists in service; `None` if no leader answers.
+/// What `entries` shows for all shorter lists.
+const SHORT_LIST_ENTRIES: u64 = 1024;
+
+/// `silhouettectl` does not let a feed's notice, which gives at most three entries, replace a list of a hundred.
+const NOTICE_ENTRIES: u64 = 3;
+const PROTECTED_ENTRIES: u32 = 100;
+
+/// The lists in service; `None` if no leader answers, and a disk may still have them.
 pub(super) async fn ask_leader(
     context: &Context,
     cluster: &SilhouetteCluster,
     observed: &Observed,
 ) -> Option<Vec<v1::ListStatus>> {
+    // Jobs have to know of the loss before a new cluster accepts their lists.
+    if !observed.replicas.is_empty() && observed.replicas.values().all(|replica| replica.answer.blank().is_some()) {
+        let without_round = |list: &ListEntry| v1::ListStatus { series: list.name.clone(), ..<_>::default() };
+        return Some(cluster.spec.lists.iter().map(without_round).collect());
+    }
     let leader = observe::node(context, cluster, observed.led()?.leader()?.ordinal).await.ok()?;
     let series = cluster.spec.lists.iter().map(|list| list.name.clone()).collect();
     let status = leader.status_with_lists(series).await.inspect_err(|error| tracing::debug!("{error}"));
@@ -36,6 +48,9 @@ pub(super) fn describe(status: &mut ListStatus, entry: &ListEntry, list: &v1::Li
     status.round = served.map(|list| list.round_id.clone());
     let entries = served.map(|list| if list.manifest.is_empty() { list.capacity } else { manifest.entries });
     status.entries = entries.and_then(|entries| entries.try_into().ok());
+    if let Some(entries) = entries {
+        status.min_keys = min_keys(entries, manifest.rough_entries);
+    }
     status.signed_time = time(manifest.signed_ms).filter(|_| signer.is_some());
     status.expiry_time = time(manifest.expires_ms).filter(|_| signer.is_some());
     status.last_change_time = time(manifest.changed_ms);
@@ -48,6 +63,14 @@ pub(super) fn describe(status: &mut ListStatus, entry: &ListEntry, list: &v1::Li
     if !is_missing {
         status.signer = signer;
     }
+}
+
+/// The fewest keys that `silhouettectl` accepts by default in place of a list of this size.
+fn min_keys(entries: u64, rough_entries: u32) -> Option<u64> {
+    if entries > SHORT_LIST_ENTRIES {
+        return Some(entries.div_ceil(2));
+    }
+    (rough_entries >= PROTECTED_ENTRIES).then_some(NOTICE_ENTRIES + 1)
 }
 
 pub(super) fn is_served(list: &v1::ListStatus) -> bool {
@@ -89,11 +112,25 @@ mod tests {
     #[test]
     fn a_list_is_described_by_its_manifest() {
         let expected = json!({
-            "name": "", "cronJob": "", "round": "a/1", "entries": 2048, "signer": "07".repeat(32),
+            "name": "", "cronJob": "", "round": "a/1", "entries": 2048, "minKeys": 1024, "signer": "07".repeat(32),
             "lastChangeTime": "1970-01-01T00:00:01Z", "signedTime": "1970-01-01T00:00:02Z",
             "expiryTime": "1970-01-01T00:00:09Z",
         });
         assert_eq!(after(&[signed_by(7), signed_by(7)]), expected);
+    }
+
+    #[test]
+    fn half_the_size_of_the_last_list_is_required_only_while_it_is_missing() {
+        let required = |answers: &[v1::ListStatus]| {
+            from_value::<ListStatus>(after(answers)).expect("a status").min_keys_while_missing()
+        };
+        let answers = [signed_by(7), v1::ListStatus::default(), v1::ListStatus::default(), signed_by(7)];
+        assert_eq!([1, 2, 3, 4].map(|count| required(&answers[..count])), [None, Some(1024), Some(1024), None]);
+    }
+
+    #[test]
+    fn a_short_list_does_not_count_as_one_of_1024_entries() {
+        assert_eq!([0, 90, 300].map(|rough| min_keys(1024, rough)), [None, None, Some(4)]);
     }
 
     #[test]

@@ -36,6 +36,8 @@ pub(super) struct ListJobs<'a> {
     pub(super) attempts: &'a Attempts<'a>,
     /// Whether the list in service has to be replaced; `None` if the leader has not described it.
     pub(super) needs_job: Option<bool>,
+    /// Whether to apply the objects even if no Job has to start or stop.
+    pub(super) is_due: bool,
     pub(super) now: Timestamp,
 }
 
@@ -123,7 +125,7 @@ impl ListJobs<'_> {
             present.spec.as_ref().and_then(|spec| spec.suspend) == Some(is_suspended)
                 && Start::of(present).as_ref() == start
         });
-        if is_current && !self.pass.is_due && self.status.refusal.is_none() {
+        if is_current && !self.is_due && self.status.refusal.is_none() {
             return Ok(());
         }
         let wanted = self.wanted().await?;
@@ -147,7 +149,7 @@ impl ListJobs<'_> {
                 with_headers.insert(name);
             }
         }
-        Ok(ListObjects::of(self.pass.cluster, self.entry, &with_headers)?)
+        Ok(ListObjects::of(self.pass.cluster, self.entry, &with_headers, self.status.min_keys_while_missing())?)
     }
 
     /// Applies the `CronJob` and its account.

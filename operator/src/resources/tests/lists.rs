@@ -28,7 +28,7 @@ fn entry(name: &str, fields: &Value) -> Value {
 /// The spec of the Jobs of the list at this position.
 fn job(cluster: &SilhouetteCluster, position: usize) -> Value {
     let with_headers = BTreeSet::from(["url-and-headers".to_owned()]);
-    let objects = ListObjects::of(cluster, &cluster.spec.lists[position], &with_headers).expect("its objects");
+    let objects = ListObjects::of(cluster, &cluster.spec.lists[position], &with_headers, None).expect("its objects");
     objects.cron_job(false, None)["spec"]["jobTemplate"]["spec"].take()
 }
 
@@ -241,4 +241,23 @@ fn prometheus_discovers_mirrors_as_it_does_nodes() {
     };
     assert_eq!(annotations("Annotations")["prometheus.io/port"], "7603");
     assert_eq!(annotations("None"), Value::Null);
+}
+
+#[test]
+fn the_minimum_of_a_missing_list_yields_to_the_entrys_own_and_does_not_change_its_revision() {
+    for (fields, expected) in [
+        (json!({}), "--min-keys=900"),
+        (json!({ "minKeys": 5 }), "--min-keys=5"),
+        (json!({ "args": ["--min-keys=7"] }), "--min-keys=7"),
+    ] {
+        let cluster = with(MINIMAL, &json!({ "lists": [entry("a", &fields)] }));
+        let [usual, missing] = [None, Some(900)].map(|min_keys| {
+            let objects = ListObjects::of(&cluster, &cluster.spec.lists[0], &BTreeSet::new(), min_keys);
+            objects.expect("its objects").cron_job(false, None)["spec"]["jobTemplate"].take()
+        });
+        let arguments = missing["spec"]["template"]["spec"]["containers"][0]["args"].to_string();
+        assert!(arguments.contains(expected) && arguments.matches("--min-keys").count() == 1, "{arguments}");
+        let revision = |job: &Value| job["metadata"]["annotations"]["silhouette.dev/entry-revision"].clone();
+        assert_eq!(revision(&usual), revision(&missing));
+    }
 }

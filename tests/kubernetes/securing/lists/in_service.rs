@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use silhouette_client::lists::SigningKey;
 use silhouette_harness::binaries::Version;
+use silhouette_operator::api::SilhouetteCluster;
 
 use super::{Fixture, NAME, SECRET, SELDOM, Source};
 
@@ -60,6 +61,35 @@ async fn a_deleted_or_expiring_list_is_reported_and_published_again_from_its_sec
     let (events, jobs) = (fixture.until_event("ListsUnreadable").await?, fixture.jobs().await?);
     let shown = format!("{:?} {events} {jobs:?} {}", fixture.list_status().await?, operator.log());
     ensure!(source.last_request().contains(SECRET) && !shown.contains(SECRET), "{shown}");
+    fixture.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rebuilt_cluster_refuses_a_truncated_download_until_the_owner_insists() -> Result<()> {
+    let hosts = |count: u32| (0..count).map(|number| format!("host-{number}.example\n")).collect::<Vec<_>>().concat();
+    let (mut fixture, source) = (Fixture::for_lists().await?, Source::start(&hosts(3000)).await?);
+    let mut list = json!({ "name": "blocklist", "url": source.origin, "schedule": SELDOM, "keys": "Domain" });
+    fixture.set_lists(&[&list]).await?;
+    let _operator = fixture.operator(&[]).await?;
+    fixture.run(Version::Current).await?;
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
+
+    source.serve(&hosts(1000));
+    fixture.node()?.wipe()?;
+    fixture.node()?.start().await?;
+    fixture.until_reported("Stalled", "DataLost", "").await?;
+    fixture.until_reported("ListsFresh", "Missing", "").await?;
+    let lost = json!(fixture.namespace.api::<SilhouetteCluster>().get("demo").await?)["status"]["clusterId"].take();
+    fixture.edit(&json!({ "metadata": { "annotations": { "silhouette.dev/start-again-without": lost } } })).await?;
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "Missing", "if the source is complete, set minKeys").await?;
+
+    list["minKeys"] = json!(1000);
+    fixture.set_lists(&[&list]).await?;
+    fixture.run_next_pod().await?;
+    fixture.until_reported("ListsFresh", "Fresh", "").await?;
     fixture.passed();
     Ok(())
 }

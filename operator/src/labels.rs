@@ -111,6 +111,9 @@ pub const RELEASED: &str = "silhouette.dev/released";
 /// On a StatefulSet: always `3`. It tells the operator of 0.9, after a rollback, that the pod template has all its defaults.
 pub const POD_DEFAULTS: &str = "silhouette.dev/pod-defaults";
 
+/// On a pod template and its pods: when `kubectl rollout restart` last asked for new pods.
+pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+
 /// On a list's `CronJob`: the revision of the entry for which the operator has started a Job. That Job has it too.
 pub const STARTED: &str = "silhouette.dev/started";
 

@@ -88,7 +88,9 @@ impl<'a> Objects<'a> {
 
     /// Applies the StatefulSet with this size, and without the mark for scaling down.
     pub(super) async fn apply_set(&self, replicas: u32, seen: Option<&ResourceVersion>) -> Result<(), Error> {
-        let Some(seen) = seen else { return self.create::<StatefulSet>(self.children.stateful_set(replicas)?).await };
+        let Some(seen) = seen else {
+            return self.create::<StatefulSet>(self.children.stateful_set_around(&self.pods().await?, replicas)?).await;
+        };
         let present: StatefulSet = self.read_unchanged(seen).await?;
         self.replace(&present, self.children.stateful_set_like(&present, replicas)?).await
     }
@@ -264,10 +266,14 @@ impl Objects<'_> {
 
     /// Sets the inherited labels and annotations of the cluster's pods.
     async fn patch_pods(&self) -> Result<(), Error> {
+        self.patch_all::<Pod>(self.children.pods(&self.pods().await?)).await
+    }
+
+    /// The pods of the cluster's nodes.
+    async fn pods(&self) -> Result<Vec<Pod>, Error> {
         let ours = ListParams::default().labels(&format!("{}={}", labels::CLUSTER, self.cluster));
         let pods = self.api::<Pod>().list(&ours).await.map_err(Error::of(describe::<Pod>(self.cluster)))?;
-        let pods = pods.iter().filter(|pod| ordinal_of_pod(self.cluster, &pod.name_any()).is_some());
-        self.patch_all::<Pod>(self.children.pods(pods)).await
+        Ok(pods.into_iter().filter(|pod| ordinal_of_pod(self.cluster, &pod.name_any()).is_some()).collect())
     }
 
     async fn patch_all<K>(&self, patches: Vec<MetadataPatch>) -> Result<(), Error>

@@ -9,6 +9,7 @@ use k8s_openapi::{
         core::v1::{PersistentVolumeClaim, PersistentVolumeClaimSpec, Pod},
     },
     apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::ObjectMeta},
+    jiff::Timestamp,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -111,9 +112,17 @@ impl Children {
         Ok(set)
     }
 
+    /// A new StatefulSet with this size, which adopts these pods without restarting them again.
+    pub fn stateful_set_around(&self, pods: &[Pod], replicas: u32) -> Result<Value, ResourcesError> {
+        let mut set = self.stateful_set(replicas)?;
+        keep_restart(&mut set, pods.iter().map(|pod| &pod.metadata));
+        Ok(set)
+    }
+
     /// The StatefulSet with this size, in place of an existing one.
     pub fn stateful_set_like(&self, present: &StatefulSet, replicas: u32) -> Result<Value, ResourcesError> {
         let mut set = self.stateful_set(replicas)?;
+        keep_restart(&mut set, present.spec.iter().flat_map(|spec| &spec.template.metadata));
         // The template for claims is immutable: a change has to wait until the StatefulSet is recreated.
         if let Some(claim) = claim_template(present) {
             let template = &mut set["spec"]["volumeClaimTemplates"][0];
@@ -192,6 +201,17 @@ impl Children {
 /// inherited labels and annotations.
 pub fn metadata(cluster: &SilhouetteCluster, name: String) -> Result<ObjectMeta, ResourcesError> {
     Ok(Subject::of(cluster)?.metadata(name))
+}
+
+/// Copies the latest restart of these pods or templates into a StatefulSet, unless the user's template names one.
+fn keep_restart<'a>(set: &mut Value, present: impl Iterator<Item = &'a ObjectMeta>) {
+    let times = present.filter_map(|metadata| metadata.annotations.as_ref()?.get(labels::RESTARTED_AT));
+    if let Some(latest) = times.max_by_key(|time| time.parse::<Timestamp>().ok()) {
+        let restart = &mut set["spec"]["template"]["metadata"]["annotations"][labels::RESTARTED_AT];
+        if restart.is_null() {
+            *restart = json!(latest);
+        }
+    }
 }
 
 /// Converts an object to the JSON that is sent.

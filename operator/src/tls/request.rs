@@ -109,12 +109,15 @@ pub(super) async fn observe(subject: &Subject<'_>) -> Result<RequestSeen, Error>
     let applied = present.annotations().get(APPLIED).map(String::as_str);
     let is_current = applied == desired["metadata"]["annotations"][APPLIED].as_str()
         && includes(&present.data["spec"], &desired["spec"]);
-    // cert-manager removes this condition when it succeeds.
-    let mut conditions = present.data["status"]["conditions"].as_array().into_iter().flatten();
-    let failed = conditions.find(|condition| condition["type"] == "Issuing" && condition["status"] == "False");
-    let describe =
-        |failed: &Value| ["reason", "message"].map(|field| failed[field].as_str().unwrap_or_default()).join(": ");
-    Ok(RequestSeen { is_current, refusal: failed.map(describe) })
+    Ok(RequestSeen { is_current, refusal: refusal(&present.data["status"]) })
+}
+
+/// Why the last attempt to issue a Certificate with this status was denied or has failed.
+fn refusal(status: &Value) -> Option<String> {
+    let issuing = status["conditions"].as_array()?.iter().find(|condition| condition["type"] == "Issuing")?;
+    // On success, cert-manager removes the condition, or with its feature `ServerSideApply` gives it this reason.
+    let has_failed = issuing["status"] == "False" && issuing["reason"] != "Issued";
+    has_failed.then(|| ["reason", "message"].map(|field| issuing[field].as_str().unwrap_or_default()).join(": "))
 }
 
 /// How long before its end the spec asks for a certificate to be renewed, if it says so.
@@ -181,6 +184,16 @@ mod tests {
             "renewBefore": "720h0m0s",
         });
         assert_eq!(requested(&Value::Null), expected);
+    }
+
+    #[test]
+    fn a_certificate_that_was_issued_is_not_refused() {
+        let after = |reason| {
+            refusal(
+                &json!({ "conditions": [{ "type": "Issuing", "status": "False", "reason": reason, "message": "why" }] }),
+            )
+        };
+        assert_eq!(["Issued", "Denied"].map(after), [None, Some("Denied: why".to_owned())]);
     }
 
     #[test]

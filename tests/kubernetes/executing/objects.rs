@@ -59,13 +59,17 @@ async fn a_stale_step_neither_changes_nor_recreates_a_statefulset() -> Result<()
     Ok(())
 }
 
-/// A StatefulSet can be recreated around its pods, which is the only way to change the size of new claims.
+/// A StatefulSet can be recreated around its pods, which is the only way to change the size of new claims. These pods
+/// have been restarted by `kubectl rollout restart`.
 #[tokio::test]
 async fn a_statefulset_that_is_recreated_keeps_its_pods() -> Result<()> {
     let fixture = Fixture::new().await?;
     let (sets, pods) = (fixture.api::<StatefulSet>(), fixture.api::<Pod>());
     fixture.execute(&Action::Apply { child: Child::ServiceAccount }).await;
-    fixture.execute(&Action::ApplySet { replicas: 3, seen: None }).await;
+    fixture.execute(&Action::ApplySet { replicas: 0, seen: None }).await;
+    let template = json!({ "metadata": { "annotations": { labels::RESTARTED_AT: "2030-01-01T00:00:00Z" } } });
+    let restart = json!({ "spec": { "replicas": 3, "template": template } });
+    sets.patch("demo", &PatchParams::default(), &Patch::Merge(&restart)).await?;
     let revision = |pod: &Pod| pod.labels().get("controller-revision-hash").cloned();
     let owner = |pod: &Pod| Some(pod.owner_references().first()?.uid.clone());
     for name in ["demo-0", "demo-1", "demo-2"] {

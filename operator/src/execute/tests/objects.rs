@@ -54,12 +54,31 @@ fn budget(version: &str, min_available: &Value) -> Value {
     })
 }
 
+/// An API server whose first answer lists pods that were restarted at these times.
+fn with_restarted_pods(times: &[&str]) -> MockApiServer {
+    let pod = |(ordinal, time)| json!({ "metadata": { "name": format!("demo-{ordinal}"), "annotations": { labels::RESTARTED_AT: time } } });
+    let pods: Vec<_> = times.iter().enumerate().map(pod).collect();
+    MockApiServer::default().answers(200, json!({ "metadata": {}, "items": pods }))
+}
+
+#[tokio::test]
+async fn a_recreated_set_keeps_the_latest_restart_of_its_pods() {
+    let times = ["2030-01-01T12:00:00+02:00", "2030-01-01T11:00:00Z"];
+    let api_server = with_restarted_pods(&times).fails(404, "NotFound", "not found").answers(201, set("9", 3));
+    let (client, children) = with_objects(&api_server);
+    Objects::new(&client, "ns", "demo", children.clone()).apply_set(3, None).await.expect("made");
+    let created = api_server.sent().remove(2).body;
+    assert_eq!(created["spec"]["template"]["metadata"]["annotations"][labels::RESTARTED_AT], times[1]);
+    let again = children.stateful_set_like(&serde_json::from_value(created.clone()).expect("a set"), 3);
+    assert_eq!(again.expect("a set")["spec"]["template"], created["spec"]["template"], "the next apply keeps it");
+}
+
 #[tokio::test]
 async fn a_missing_set_is_created_only_if_it_is_still_missing() {
-    let api_server = MockApiServer::default().fails(404, "NotFound", "not found").answers(201, set("9", 3));
+    let api_server = with_restarted_pods(&[]).fails(404, "NotFound", "not found").answers(201, set("9", 3));
     let (client, children) = with_objects(&api_server);
     Objects::new(&client, "ns", "demo", children).apply_set(3, None).await.expect("made");
-    let sent = &api_server.sent()[1];
+    let sent = &api_server.sent()[2];
     assert_eq!(
         sent.line,
         "PATCH /apis/apps/v1/namespaces/ns/statefulsets/demo?&force=true&fieldManager=silhouette-operator"
@@ -214,7 +233,7 @@ async fn unused_configurations_are_deleted_once_the_new_one_exists() {
 #[tokio::test]
 async fn an_unrelated_set_or_budget_of_the_same_name_is_left_alone() {
     let (set, budget) = (theirs(set("7", 3)), theirs(budget("7", &json!(2))));
-    let api_server = MockApiServer::default().answers(200, set.clone()).answers(200, budget.clone());
+    let api_server = with_restarted_pods(&[]).answers(200, set.clone()).answers(200, budget.clone());
     let api_server = api_server.answers(200, set.clone()).answers(200, budget.clone());
     let api_server = api_server.answers(200, set).answers(200, budget.clone()).answers(200, budget);
     let (client, children) = with_objects(&api_server);
@@ -231,7 +250,7 @@ async fn an_unrelated_set_or_budget_of_the_same_name_is_left_alone() {
     assert_eq!(outcome(&objects.apply_set(3, Some(&seen)).await), Outcome::Refused);
     assert_eq!(outcome(&objects.set_budget(None, Some(&seen)).await), Outcome::Refused);
     assert_eq!(outcome(&objects.release_budget(&seen).await), Outcome::Refused);
-    assert_eq!(api_server.sent().len(), 7, "seven reads");
+    assert_eq!(api_server.sent().len(), 8, "eight reads");
 }
 
 /// The resource as the API server has it.

@@ -107,6 +107,9 @@ async fn follow_manual(sandbox: &Sandbox, part: &str) -> Result<()> {
 async fn a_list_that_is_backed_up_and_restored_as_the_manual_says_serves_its_old_readers() -> Result<()> {
     let service = Service::start().await?;
     follow_manual(&service.sandbox, "> secrets.json").await?;
+    service.sandbox.kubectl(&["delete", "secret", "blocklist-key"]).await?;
+    let incomplete = follow_manual(&service.sandbox, "> secrets.json").await;
+    ensure!(incomplete.is_err(), "a backup without the signing key has replaced the whole one");
     service.lose_namespace().await?;
     // The manifest that the example was applied from.
     let manifest = service.sandbox.write("demo.yaml", "")?;

@@ -1,14 +1,18 @@
-//! Three nodes, five, and three again, with an operator that is killed in between.
+//! Three nodes, five, and three again, with an operator that is killed in between. And less memory than the rounds reserve.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{ResourceExt as _, api::ListParams};
-use silhouette_client::RoundSpec;
-use silhouette_harness::{traffic::Traffic, waiting::within};
+use silhouette_client::{Mode, RoundSpec};
+use silhouette_harness::{
+    rounds::{check_answers, random_pairs},
+    traffic::Traffic,
+    waiting::within,
+};
 use silhouette_tests::{
-    kind::{NAME, SYSTEM, Sandbox, kubectl},
+    kind::{NAME, SYSTEM, Sandbox, kubectl, until_observed_again},
     kubernetes::TIME_LIMIT,
 };
 
@@ -47,6 +51,37 @@ async fn a_cluster_grows_and_shrinks_while_its_rounds_are_answered() -> Result<(
     .await?;
     traffic.end(&client).await?;
     limits_follow_the_spec(&sandbox).await?;
+    sandbox.passed().await
+}
+
+#[tokio::test]
+#[ignore = "minutes: make soak-kubernetes"]
+async fn less_memory_than_an_open_round_reserves_reaches_only_one_pod() -> Result<()> {
+    let sandbox = Sandbox::new().await?;
+    let set_memory = async |memory: &str| {
+        sandbox.apply_with_tls(&["--set", &format!("resources.memory={memory},rounds.limits.maxPairs=1000000")]).await
+    };
+    set_memory("1Gi").await?;
+    sandbox.settled(3).await?;
+    let client = sandbox.worker().await?;
+    let round = client.start_round("large", &RoundSpec::for_workers(1).max_pairs(1_000_000)).await?;
+    ensure!(round.reserved_bytes > 256 << 20, "the round reserves only {} bytes", round.reserved_bytes);
+
+    set_memory("256Mi").await?;
+    sandbox.until_reported("Reconciling", "TooLittleMemory", "raise resources.memory").await?;
+    until_observed_again().await?;
+    let limits = "jsonpath={.items[*].spec.containers[0].resources.limits.memory}";
+    let limits = sandbox.kubectl(&["get", "pods", "-o", limits]).await?;
+    ensure!(limits.matches("256Mi").count() == 1, "the pods have {limits}");
+
+    set_memory("1Gi").await?;
+    sandbox.settled(3).await.context("with the earlier memory")?;
+    let pairs = random_pairs(&mut fastrand::Rng::with_seed(1), 20);
+    client.publish(round.uid, "w0", pairs.clone()).await?;
+    client.wait(round.uid).await?;
+    set_memory("256Mi").await?;
+    sandbox.settled(3).await.context("now that the round is Ready and small")?;
+    check_answers(&client, round.uid, &pairs, Mode::Pir).await?;
     sandbox.passed().await
 }
 

@@ -1,5 +1,7 @@
 //! Faults of nodes: processes that hang, and disks that lose their data or are copied.
 
+use std::path::{Path, PathBuf};
+
 use anyhow::{Context as _, Result};
 
 use super::{
@@ -38,18 +40,34 @@ impl Sandbox {
         Ok(())
     }
 
+    /// Takes a snapshot of the volume of a pod that runs.
+    pub async fn snapshot_disk(&self, pod: &str) -> Result<PathBuf> {
+        let ((machine, path), archive) = (self.volume_of(pod).await?, self.archive());
+        self.pause(pod).await?;
+        docker(&["exec", &machine, "tar", "--create", "--file", &archive, "--directory", &path, "."]).await?;
+        self.resume(pod).await?;
+        let snapshot = self.write(&format!("{pod}.tar"), "")?;
+        docker(&["cp", &format!("{machine}:{archive}"), &snapshot.to_string_lossy()]).await?;
+        Ok(snapshot)
+    }
+
+    /// Replaces the volume of a pod that does not run with a snapshot.
+    pub async fn restore_snapshot(&self, pod: &str, snapshot: &Path) -> Result<()> {
+        let ((machine, path), archive) = (self.volume_of(pod).await?, self.archive());
+        docker(&["cp", &snapshot.to_string_lossy(), &format!("{machine}:{archive}")]).await?;
+        docker(&["exec", &machine, "find", &path, "-mindepth", "1", "-delete"]).await?;
+        docker(&["exec", &machine, "tar", "--extract", "--file", &archive, "--directory", &path]).await?;
+        Ok(())
+    }
+
+    /// Where a snapshot is on a machine, on its way in or out.
+    fn archive(&self) -> String {
+        format!("/var/{}.tar", self.name())
+    }
+
     /// Replaces the volume of a pod that does not run with a snapshot of its namesake's in another namespace.
     pub async fn restore_disk(&self, pod: &str, original: &Self) -> Result<()> {
-        const ARCHIVE: &str = "/var/snapshot.tar";
-        let ((source, from), (target, to)) = (original.volume_of(pod).await?, self.volume_of(pod).await?);
-        original.pause(pod).await?;
-        docker(&["exec", &source, "tar", "--create", "--file", ARCHIVE, "--directory", &from, "."]).await?;
-        original.resume(pod).await?;
-        let in_transit = self.write("snapshot.tar", "")?.display().to_string();
-        docker(&["cp", &format!("{source}:{ARCHIVE}"), &in_transit]).await?;
-        docker(&["cp", &in_transit, &format!("{target}:{ARCHIVE}")]).await?;
-        docker(&["exec", &target, "find", &to, "-mindepth", "1", "-delete"]).await?;
-        docker(&["exec", &target, "tar", "--extract", "--file", ARCHIVE, "--directory", &to]).await?;
+        self.restore_snapshot(pod, &original.snapshot_disk(pod).await?).await?;
         // A backup tool restores the claim's annotations too.
         let claim = format!("pvc/data-{pod}");
         let annotations = &original.get(&claim).await?["metadata"]["annotations"];

@@ -20,7 +20,10 @@ use kube::{
 };
 use serde_json::{Value, from_value, json};
 use silhouette_client::{Client, ClientBuilder, Mode, RoundSpec, RoundUid};
-use silhouette_harness::rounds::{Pairs, check_answers, published_by};
+use silhouette_harness::{
+    rounds::{Pairs, check_answers, published_by},
+    waiting::within,
+};
 use tempfile::TempDir;
 use tokio::time::timeout;
 
@@ -121,6 +124,35 @@ impl Sandbox {
         self.apply(replicas, &[]).await?;
         self.settled(replicas).await?;
         Ok(began.elapsed())
+    }
+
+    /// Like [`apply`](Self::apply), for three nodes with `tls.mode: Managed` that [`worker`](Self::worker) may call.
+    pub async fn apply_with_tls(&self, flags: &[&str]) -> Result<()> {
+        let access = json!([{ "serviceAccount": { "name": "w0" }, "role": "Worker", "worker": "w0" }]);
+        let access = format!("access={access}");
+        self.apply(3, &[&["--set", "tls.mode=Managed", "--set-json", &access], flags].concat()).await
+    }
+
+    /// A client over TLS that may publish as `w0` and look values up, once the nodes accept it.
+    pub async fn worker(&self) -> Result<Client> {
+        let client = self.client_as("w0").await?.endpoints(self.services()).timeout(TIME_LIMIT).build()?;
+        within(TIME_LIMIT, "the nodes accept the token", async || Ok(client.list_rounds().await?)).await?;
+        Ok(client)
+    }
+
+    /// Runs the plugin's command that a message of the status quotes, with further flags.
+    pub async fn follow_advice(&self, cluster: &Value, flags: &[&str]) -> Result<String> {
+        let stalled = condition(cluster, "Stalled");
+        let message = stalled["message"].as_str().unwrap_or_default();
+        let command = message.split_once("`kubectl silhouette ").and_then(|(_, rest)| rest.split_once('`'));
+        let (command, _) = command.with_context(|| format!("no command is in {message:?}"))?;
+        self.plugin(&command.split(' ').chain(flags.iter().copied()).collect::<Vec<_>>()).await
+    }
+
+    /// Stops all pods and keeps their volumes.
+    pub async fn hibernate(&self) -> Result<()> {
+        self.plugin(&["hibernate", NAME]).await?;
+        self.until_reported("Ready", "Hibernated", "").await.map(drop)
     }
 
     /// Waits until the cluster matches its spec with this many voters, and returns its resource.

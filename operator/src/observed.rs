@@ -338,6 +338,11 @@ impl NodeHealth {
         self.is_ahead_of_leader() || (self.disk_fault.is_some() && self.disk_reason == CheckReason::Unspecified)
     }
 
+    /// Whether the member has stopped because its cluster was recovered without it.
+    pub fn is_given_up(&self) -> bool {
+        self.disk_reason == CheckReason::GivenUp
+    }
+
     /// Whether the member has stopped because its volume is a copy, whose original runs elsewhere.
     pub fn is_copy(&self) -> bool {
         self.disk_reason == CheckReason::CopyOfRunningMember

@@ -130,8 +130,14 @@ impl Situation<'_> {
     pub(crate) fn conflict(&self, ids: &[ClusterId]) -> String {
         let (answered, names) = (self.observed.answered_ids(), ids.iter().map(|id| id.0.as_str()).collect::<Vec<_>>());
         let only_on_record: Vec<_> = ids.iter().filter(|id| !answered.contains(id)).collect();
-        let remedy = match (answered.first(), &only_on_record[..]) {
-            (Some(present), [earlier]) if answered.len() == 1 => format!(
+        let given_up = self.observed.replicas.iter().find(|(_, replica)| replica.health.is_given_up());
+        let remedy = match (given_up, answered.first(), &only_on_record[..]) {
+            (Some((ordinal, _)), ..) => format!(
+                "{} has stopped, since a recovery gave its member up; delete its claim and the pod, which discards any writes \
+                 that the recovery missed",
+                self.desired.pod(*ordinal)
+            ),
+            (None, Some(present), [earlier]) if answered.len() == 1 => format!(
                 "if {present} was recovered from {earlier}, annotate the resource with \
                  silhouette.dev/start-again-without={earlier}; otherwise move the other cluster's claims away"
             ),

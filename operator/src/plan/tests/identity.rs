@@ -1,5 +1,7 @@
 //! Tests of the identity of clusters, by the data on their disks.
 
+use silhouette_proto::v1::CheckReason;
+
 use crate::{
     fixture::Demo,
     ids::{ClusterId, InstanceId, MemberId},
@@ -31,6 +33,16 @@ fn with_disks_of_two_clusters_nothing_at_all_is_done() {
         "apply poddisruptionbudget: blocked, disks, claims and status name 2 different clusters (c1, c2); the operator \
          does nothing until only one is left: move the other cluster's claims away"
     );
+}
+
+#[test]
+fn a_returning_volume_that_a_recovery_gave_up_is_kept_and_named() {
+    let mut demo = Demo::settled(3);
+    demo.desired.start_again_without = Some("c2".into());
+    demo.replica(1).answer = foreign();
+    demo.stop(1, CheckReason::GivenUp);
+    assert_eq!(demo.next(), "nothing");
+    assert!(demo.stalled().contains("demo-1 has stopped, since a recovery gave its member up"), "{}", demo.stalled());
 }
 
 #[test]

@@ -193,6 +193,41 @@ async fn a_trace_leads_from_the_application_through_the_follower_to_the_leader()
     Ok(())
 }
 
+/// The spans of a node that has answered one call. It sends the last of them when it stops.
+async fn spans_with(collector: &Collector, variable: &str, value: &str) -> Result<Vec<ReceivedSpan>> {
+    let configuration = Configuration::short_times()
+        .variable("OTEL_EXPORTER_OTLP_ENDPOINT", collector.endpoint())
+        .variable(variable, value);
+    let mut cluster = Cluster::of(1, configuration).await?;
+    cluster.node(0).wire()?.list().await?;
+    ensure!(cluster.node_mut(0).stop().await?.success());
+    cluster.passed();
+    Ok(collector.spans())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_standard_variables_turn_traces_off_and_name_the_service() -> Result<()> {
+    let collector = Collector::start().await?;
+    for (variable, value) in [("OTEL_SDK_DISABLED", "TRUE"), ("OTEL_TRACES_EXPORTER", "none")] {
+        ensure!(spans_with(&collector, variable, value).await?.is_empty(), "{variable} has no effect");
+    }
+    let spans = spans_with(&collector, "OTEL_RESOURCE_ATTRIBUTES", "service.name=kcore").await?;
+    assert_eq!(spans.first().map(|seen| seen.service.as_str()), Some("kcore"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn traces_go_over_tls_only_to_a_collector_that_is_trusted() -> Result<()> {
+    let ((collector, certificate), (_, foreign)) = (Collector::with_tls().await?, Collector::with_tls().await?);
+    let roots = tempfile::NamedTempFile::new()?;
+    for (root, is_trusted) in [(foreign, false), (certificate, true)] {
+        std::fs::write(&roots, root)?;
+        let spans = spans_with(&collector, "SSL_CERT_FILE", &roots.path().to_string_lossy()).await?;
+        assert_eq!(!spans.is_empty(), is_trusted);
+    }
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreachable_collector_is_reported_once_and_delays_no_call() -> Result<()> {
     let unreachable = format!("http://{}", free_port(own_host())?);

@@ -1,7 +1,8 @@
 //! Spans of calls are sent over OTLP if OpenTelemetry's standard variables ask for it.
 //!
 //! `OTEL_EXPORTER_OTLP_ENDPOINT` or `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT` turns this on. `OTEL_SERVICE_NAME`,
-//! `OTEL_RESOURCE_ATTRIBUTES`, `OTEL_TRACES_SAMPLER` and `OTEL_BSP_*` have their usual meanings.
+//! `OTEL_RESOURCE_ATTRIBUTES`, `OTEL_TRACES_SAMPLER` and `OTEL_BSP_*` have their usual meanings, and so have the two switches that
+//! turn it off, which the library does not read.
 
 use std::{
     env,
@@ -12,17 +13,18 @@ use std::{
     time::Duration,
 };
 
-use opentelemetry::{KeyValue, trace::TracerProvider as _};
-use opentelemetry_otlp::{ExporterBuildError, SpanExporter, WithExportConfig as _};
+use opentelemetry::{Key, KeyValue, trace::TracerProvider as _};
+use opentelemetry_otlp::{ExporterBuildError, SpanExporter, WithExportConfig as _, WithTonicConfig as _};
 use opentelemetry_sdk::{
     Resource,
     error::OTelSdkResult,
+    resource::{EnvResourceDetector, ResourceDetector as _},
     trace::{SdkTracer, SdkTracerProvider, SpanData},
 };
-use tonic::Code;
+use tonic::{Code, transport::ClientTlsConfig};
 
-/// The variables that turn on traces.
-const ENDPOINTS: [&str; 2] = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"];
+/// The variables that turn on traces. The first takes precedence.
+const ENDPOINTS: [&str; 2] = ["OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT"];
 
 /// Time limit for sending a batch to the collector.
 const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,7 +32,7 @@ const EXPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for sending the remaining spans at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The service name in traces, unless `OTEL_SERVICE_NAME` sets another.
+/// The service name in traces, unless the environment sets another.
 const SERVICE: &str = "silhouette-server";
 
 static COLLECTED: OnceLock<()> = OnceLock::new();
@@ -51,10 +53,14 @@ impl Traces {
     /// # Errors
     /// If the variables are invalid. An unreachable collector is not an error.
     pub fn start(name: &str) -> Result<Option<Self>, ExporterBuildError> {
-        if !ENDPOINTS.into_iter().any(is_set) {
-            return Ok(None);
+        let is_off = has_value("OTEL_SDK_DISABLED", "true") || has_value("OTEL_TRACES_EXPORTER", "none");
+        let Some(endpoint) = ENDPOINTS.into_iter().find_map(value).filter(|_| !is_off) else { return Ok(None) };
+        let mut exporter = SpanExporter::builder().with_tonic().with_timeout(EXPORT_TIMEOUT);
+        // Reading the roots fails on a machine that has none, which plaintext does not need.
+        if !endpoint.starts_with("http://") {
+            exporter = exporter.with_tls_config(ClientTlsConfig::new().with_native_roots());
         }
-        let exporter = SpanExporter::builder().with_tonic().with_timeout(EXPORT_TIMEOUT).build()?;
+        let exporter = exporter.build()?;
         let provider = SdkTracerProvider::builder()
             .with_batch_exporter(ReportingExporter { exporter, failing: AtomicBool::new(false) })
             .with_resource(resource(name))
@@ -75,9 +81,13 @@ impl Traces {
     }
 }
 
-/// Whether a variable is set and not empty.
-fn is_set(variable: &str) -> bool {
-    env::var_os(variable).is_some_and(|value| !value.is_empty())
+/// The value of a variable, unless that is empty.
+fn value(variable: &str) -> Option<String> {
+    env::var(variable).ok().filter(|value| !value.is_empty())
+}
+
+fn has_value(variable: &str, expected: &str) -> bool {
+    value(variable).is_some_and(|value| value.eq_ignore_ascii_case(expected))
 }
 
 /// Identifies the node that the spans come from.
@@ -86,7 +96,9 @@ fn resource(name: &str) -> Resource {
         KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
         KeyValue::new("service.instance.id", name.to_owned()),
     ]);
-    if is_set("OTEL_SERVICE_NAME") { builder.build() } else { builder.with_service_name(SERVICE).build() }
+    let is_named = value("OTEL_SERVICE_NAME").is_some()
+        || EnvResourceDetector::new().detect().get(&Key::from_static_str("service.name")).is_some();
+    if is_named { builder.build() } else { builder.with_service_name(SERVICE).build() }
 }
 
 /// Logs once when the collector stops accepting spans, and once when it accepts them again. The library itself would

@@ -1,6 +1,6 @@
 //! An OpenTelemetry collector that keeps the traces which it receives.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use anyhow::{Context as _, Result};
 use opentelemetry_proto::tonic::{
@@ -13,17 +13,18 @@ use opentelemetry_proto::tonic::{
 };
 use parking_lot::Mutex;
 use prost::Message;
+use rcgen::{CertifiedKey, generate_simple_self_signed};
 use silhouette_harness::addresses::own_host;
 use tokio::{net::TcpListener, task::JoinHandle};
 use tonic::{
     Request, Response, Status,
-    transport::{Server, server::TcpIncoming},
+    transport::{Identity, Server, ServerTlsConfig, server::TcpIncoming},
 };
 
 /// A running collector; it ends when it is dropped.
 #[derive(Debug)]
 pub struct Collector {
-    address: SocketAddr,
+    endpoint: String,
     received: Received,
     server: JoinHandle<()>,
 }
@@ -54,20 +55,32 @@ impl ReceivedSpan {
 impl Collector {
     /// Starts a collector on a free port.
     pub async fn start() -> Result<Self> {
-        let listener = TcpListener::bind((own_host(), 0)).await.context("a collector cannot listen")?;
-        let address = listener.local_addr()?;
+        Self::serve(Server::builder(), "http", own_host()).await
+    }
+
+    /// Starts one that speaks TLS. Returns it with its self-signed certificate.
+    pub async fn with_tls() -> Result<(Self, String)> {
+        let host = own_host();
+        let CertifiedKey { cert, signing_key } = generate_simple_self_signed([host.to_string()])?;
+        let tls = ServerTlsConfig::new().identity(Identity::from_pem(cert.pem(), signing_key.serialize_pem()));
+        Ok((Self::serve(Server::builder().tls_config(tls)?, "https", host).await?, cert.pem()))
+    }
+
+    async fn serve(mut server: Server, scheme: &str, host: IpAddr) -> Result<Self> {
+        let listener = TcpListener::bind((host, 0)).await.context("a collector cannot listen")?;
+        let endpoint = format!("{scheme}://{}", listener.local_addr()?);
         let received = Received::default();
         let service = TraceServiceServer::new(received.clone());
         let server = tokio::spawn(async move {
             // Until it is aborted.
-            Server::builder().add_service(service).serve_with_incoming(TcpIncoming::from(listener)).await.ok();
+            server.add_service(service).serve_with_incoming(TcpIncoming::from(listener)).await.ok();
         });
-        Ok(Self { address, received, server })
+        Ok(Self { endpoint, received, server })
     }
 
     /// The value for `OTEL_EXPORTER_OTLP_ENDPOINT`.
     pub fn endpoint(&self) -> String {
-        format!("http://{}", self.address)
+        self.endpoint.clone()
     }
 
     /// All spans so far.

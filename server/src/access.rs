@@ -274,11 +274,6 @@ impl Access {
         self.rules().is_some_and(|rules| !rules.files.policy.accepts_plaintext()) && !self.grants_of_anyone().is_empty()
     }
 
-    /// Whether callers without credentials can read every round at the web address.
-    pub(crate) fn opens_all_rounds_to_browsers(&self) -> bool {
-        self.public_series.is_none() && self.rules().is_none_or(|rules| rules.files.policy.accepts_plaintext())
-    }
-
     /// Whether anyone may look keys up in this round, by a grant or by `--public-series`.
     pub(crate) fn is_public(&self, round: &RoundId) -> bool {
         self.grants_of_anyone().iter().any(|grant| grant.rights.cover_round(round.as_str()))
@@ -292,12 +287,12 @@ impl Access {
         }
     }
 
-    /// Limits a browser to a mirror's `--public-series` where it would need no credentials at all: without TLS, or while
-    /// plaintext is accepted.
+    /// Limits a browser to a node's lists, or to a mirror's `--public-series`, where it would need no credentials at all: without TLS,
+    /// or while plaintext is accepted.
     pub(crate) fn limit_browser(&self, caller: Caller) -> Caller {
         match &self.public_series {
             Some(grant) => caller.limited_to(grant),
-            None => caller,
+            None => caller.limited_to_lists(),
         }
     }
 

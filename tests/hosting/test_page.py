@@ -146,7 +146,6 @@ def test_another_user_can_neither_change_a_list_nor_read_a_secret(machine: Machi
     accessible = machine.attempt("find /etc/silhouette /var/lib/silhouette -type f -readable -o -writable", "guest")
     assert sorted(accessible.stdout.split()) == ["/etc/silhouette/node.yaml", "/etc/silhouette/site.conf"]
     assert "Permission denied" in machine.refusal(f"cat {KEYS}/signing.key", "silhouette")
-    assert "every round" not in machine.run("sudo journalctl -u silhouette")
     # systemd rates a unit without a sandbox at 9 of 10.
     machine.run("systemd-analyze security --threshold=25 silhouette silhouette-list@blocklist")
 

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use silhouette_client::{Client, RoundSpec};
 use silhouette_harness::{
     addresses::{free_port, own_host},
     cluster::Cluster,
@@ -67,9 +68,22 @@ async fn only_listed_origins_get_answers_and_only_for_lookups() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_tls_warns_that_its_web_address_serves_every_round() -> Result<()> {
-    let (cluster, _) = serving(Configuration::short_times()).await?;
-    ensure!(cluster.node(0).log()?.matches("can read every round").count() == 1);
+async fn a_node_without_tls_serves_only_lists_at_its_web_address() -> Result<()> {
+    let (cluster, address) = serving(Configuration::short_times()).await?;
+    let (client, visitor) = (cluster.client()?, Client::builder().endpoint(format!("http://{address}")).build()?);
+    client.start_round("open", &RoundSpec::for_workers(1)).await?;
+    let mut refusals = vec![visitor.get("open", "key").await];
+    for id in ["private", "step/1"] {
+        let uid = client.start_and_publish(id, &RoundSpec::for_workers(1), "w0", [("key", "1")]).await?.round;
+        client.wait(uid).await?;
+        refusals.extend([visitor.get(id, "key").await, visitor.get(uid, "key").await]);
+    }
+    for refusal in refusals {
+        ensure!(refusal.as_ref().is_err_and(|error| error.reason() == "ROUND_NOT_FOUND"), "{refusal:?}");
+    }
+    let as_series = visitor.series("step").get("key").await;
+    ensure!(as_series.as_ref().is_err_and(|error| error.reason() == "ROUND_NOT_FOUND"), "{as_series:?}");
+    ensure!(visitor.series("blocklist").get("a.test").await? == Some(Vec::new()));
     cluster.passed();
     Ok(())
 }

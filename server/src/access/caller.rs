@@ -12,7 +12,7 @@ use super::{Facts, principal::Principal};
 use crate::{
     error::{ApiError, RoundName},
     ids::{RoundId, RoundUid, WorkerName},
-    state::{Phase, RoundSpec, State},
+    state::{Phase, Round, RoundSpec, State},
 };
 
 /// The caller of a method. It has only the grants whose role may call that method.
@@ -25,13 +25,23 @@ pub(crate) struct Caller {
     /// Why it may not call the method at all.
     refusal: Option<ApiError>,
     is_anonymous: bool,
+    /// Whether a node hides all rounds from it that are not for lists.
+    sees_only_lists: bool,
     /// Covers the rounds that it may download without a grant of its own, if it may see them.
     public_downloads: Option<Arc<Rights>>,
 }
 
 impl Caller {
     pub(super) const fn new(principal: Principal, facts: Facts, generation: u64) -> Self {
-        Self { principal, generation, facts, refusal: None, is_anonymous: false, public_downloads: None }
+        Self {
+            principal,
+            generation,
+            facts,
+            refusal: None,
+            is_anonymous: false,
+            sees_only_lists: false,
+            public_downloads: None,
+        }
     }
 
     /// A caller who may do nothing. Its service learns the round for the audit log, and then refuses it.
@@ -59,6 +69,11 @@ impl Caller {
             (self.principal.grants, self.principal.public_grants) = (Some(Vec::new()), vec![grant.clone()]);
         }
         self
+    }
+
+    /// The same caller, limited to lists unless it has grants.
+    pub(super) fn limited_to_lists(self) -> Self {
+        Self { sees_only_lists: self.principal.grants.is_none(), ..self }
     }
 
     /// Whether it looks keys up without credentials. Then it shares a turn with all such callers.
@@ -112,6 +127,11 @@ impl Caller {
         self.any_grant(|grant| grant.rights.cover_round(round.as_str()))
     }
 
+    /// Whether a node may serve this round to the caller.
+    pub(crate) fn may_look_up(&self, round: &RoundId, is_for_list: bool) -> bool {
+        self.may_see(round) && (is_for_list || !self.sees_only_lists)
+    }
+
     fn any_own_grant(&self, allows: impl Fn(&Grant) -> bool) -> bool {
         !self.is_anonymous && (self.principal.grants.is_none() || self.grants().iter().any(allows))
     }
@@ -143,6 +163,13 @@ impl Caller {
         self.any_grant(|grant| grant.rights.role != Role::Worker && grant.rights.cover_round(round.as_str()))
     }
 
+    /// Whether the caller may start this round for a list. Any other worker could have it sealed without pairs at a deadline.
+    pub(crate) fn may_start_list(&self, round: &RoundId) -> bool {
+        let is_publisher =
+            |rights: &Rights| rights.role != Role::Worker || rights.worker.as_deref() == Some(SERIES_WORKER);
+        self.any_grant(|grant| is_publisher(&grant.rights) && grant.rights.cover_round(round.as_str()))
+    }
+
     /// Whether the caller is not limited to some rounds.
     pub(crate) fn may_see_all(&self) -> bool {
         self.any_grant(|grant| grant.rights.rounds.is_none())
@@ -163,7 +190,12 @@ impl Caller {
     /// error does not reveal its id.
     pub(crate) fn check_round(&self, state: &State, name: &RoundName) -> Result<(), ApiError> {
         self.record_round(state, name);
+        let is_for_list = || match name {
+            RoundName::Id(id) => state.round_by_id(id).is_some_and(Round::is_for_list),
+            RoundName::Uid(uid) => state.live_round(*uid).is_some_and(Round::is_for_list),
+        };
         match name {
+            _ if self.sees_only_lists && !is_for_list() => Err(ApiError::RoundNotFound { round: name.clone() }),
             RoundName::Id(id) => self.check_round_id(id),
             RoundName::Uid(uid) if state.round(*uid).is_some_and(|round| !self.may_see(round.id())) => {
                 Err(ApiError::RoundNotFound { round: name.clone() })

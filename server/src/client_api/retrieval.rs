@@ -195,7 +195,8 @@ async fn servable_round(
     caller: &Caller,
     name: &RoundName,
 ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
-    if let Some(ready) = member.consensus.ready_round(name).filter(|ready| caller.may_see(&ready.id))
+    if let Some(ready) =
+        member.consensus.ready_round(name).filter(|ready| caller.may_look_up(&ready.id, ready.is_for_list))
         && let Some(held) = member.encodings.get(ready.uid)
     {
         return Ok(ServableRound { ready, held });

@@ -59,12 +59,6 @@ const PURPOSE: &str = "this address answers only lookups by gRPC-Web\n";
 
 /// Serves the lookups among `services` until the node is leaving, then finishes the calls in flight.
 pub(super) async fn serve_browsers(listener: TcpListener, node: &NodeHandle, services: Routes, layer: CallLayer) {
-    if node.access().opens_all_rounds_to_browsers() {
-        tracing::warn!(
-            "anyone who reaches web.addr can read every round; before you make it public, refuse plaintext in the \
-             access.yaml of --tls-dir, or serve it from a mirror with --public-series"
-        );
-    }
     let configuration = &node.settings().configuration;
     let (limits, idle_timeout) = (&configuration.limits, configuration.web.idle_timeout);
     let mut server = http1_server(limits);

@@ -99,7 +99,7 @@ async fn newest_round(
     let mut is_confirmed = catch_up(member, patience).await;
     loop {
         let mut rounds = member.consensus.lists_of_series(series);
-        rounds.retain(|round| caller.may_see(&round.id));
+        rounds.retain(|round| caller.may_look_up(&round.id, round.is_for_list));
         let Some(newest) = rounds.first().cloned() else {
             if is_confirmed {
                 return Err(ApiError::SeriesNotFound { series: series.clone() });

@@ -85,7 +85,7 @@ reasons! {
         RoundPlain = "ROUND_PLAIN", FailedPrecondition;
         /// The release of the client, mirror or peer is too old for this round or this call.
         ClientTooOld = "CLIENT_TOO_OLD", FailedPrecondition;
-        /// A series cannot hold both hashed and unhashed lists. Delete the series, or choose another name.
+        /// A series cannot hold both hashed and unhashed lists, or both lists and other rounds. Delete the series, or choose another name.
         SeriesMixed = "SERIES_MIXED", FailedPrecondition;
         /// Another publisher or rollback has changed the list in service since this publication or rollback began.
         ListReplaced = "LIST_REPLACED", Aborted;
@@ -194,6 +194,8 @@ reasons! {
         Mirror = "MIRROR", FailedPrecondition;
         /// The call names another cluster.
         WrongCluster = "WRONG_CLUSTER", FailedPrecondition;
+        /// The caller is a member of a cluster that a recovery has given up.
+        GivenUp = "GIVEN_UP", FailedPrecondition;
         /// The call names another member.
         WrongMember = "WRONG_MEMBER", FailedPrecondition;
         /// The Bootstrap or Join call names a data directory other than the node's current one.

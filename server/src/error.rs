@@ -261,6 +261,11 @@ pub enum ApiError {
     /// The cluster or a grant has too little memory for a round. The advice changes nothing but the message.
     #[error("{refusal}. {advice}")]
     WithMemoryAdvice { refusal: Box<Self>, advice: String },
+    /// Readers of a series would get a new round in place of its list.
+    #[error(
+        "round {id} would replace the list that is published as series {series}; choose another name for the round"
+    )]
+    SeriesHasList { id: RoundId, series: String },
     /// A round would fit, but others have waited longer for room.
     #[error("round {id} waits in line behind other rounds, for which the cluster has no room yet")]
     InLine { id: RoundId },
@@ -309,6 +314,9 @@ pub enum ApiError {
     /// The call is meant for another cluster.
     #[error("the call is for another cluster; this node belongs to cluster {ours}")]
     WrongCluster { ours: ClusterId },
+    /// The caller belongs to a cluster that a recovery has given up.
+    #[error("the caller's cluster was given up when a member was recovered")]
+    GivenUp,
     /// A peer belongs to an earlier or later cluster with the same id.
     #[error(
         "the caller and this node belong to different clusters that are both named {ours}; stop the node that is left over \

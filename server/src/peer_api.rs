@@ -81,6 +81,9 @@ impl RaftService {
     ) -> Result<(LocalMember, MemberId), ApiError> {
         let member = self.member.read().clone().ok_or(ApiError::Uninitialised)?;
         let consensus = &member.consensus;
+        if header.is_some_and(|header| consensus.is_from_given_up_cluster(header)) {
+            return Err(ApiError::GivenUp);
+        }
         let state_of = |sender| state_of(consensus, sender);
         let has_right_instances = |header: &_| consensus.transport().has_right_instances(header);
         let sender =

@@ -108,6 +108,11 @@ impl ClusterRecord {
     pub(crate) fn member(&self, id: MemberId) -> Option<&MemberRecord> {
         self.members.get(&id)
     }
+
+    /// All members, including the most recently removed ones, by id.
+    pub(crate) fn members(&self) -> impl Iterator<Item = &MemberRecord> {
+        self.members.values()
+    }
 }
 
 impl State {
@@ -187,7 +192,7 @@ impl State {
 
     /// All members, including the most recently removed ones, by id.
     pub fn members(&self) -> impl Iterator<Item = &MemberRecord> {
-        self.cluster.members.values()
+        self.cluster.members()
     }
 
     /// A member's membership state. `None` if its id was never allocated.

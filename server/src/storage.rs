@@ -76,14 +76,17 @@ pub struct DatabaseStatus {
     /// Bytes that compaction still has to rewrite.
     pub pending_compaction_bytes: u64,
     pub running_compactions: u64,
-    /// Background errors since the database was opened.
-    pub background_errors: u64,
 }
 
 impl Store {
     /// `RocksDB`'s figures for each column family.
     pub fn database_status(&self) -> Vec<DatabaseStatus> {
         Family::ALL.into_iter().map(|family| status(self.database(), family)).collect()
+    }
+
+    /// Flushes and compactions that have failed since the database was opened.
+    pub fn background_errors(&self) -> u64 {
+        self.database().background_errors()
     }
 
     /// Whether the database currently accepts no writes, and the rate in bytes per second to which it throttles them (0
@@ -104,7 +107,6 @@ fn status(database: &Database, family: Family) -> DatabaseStatus {
         sst_bytes: read(properties::LIVE_SST_FILES_SIZE),
         pending_compaction_bytes: read(properties::ESTIMATE_PENDING_COMPACTION_BYTES),
         running_compactions: read(properties::NUM_RUNNING_COMPACTIONS),
-        background_errors: read(properties::BACKGROUND_ERRORS),
     }
 }
 

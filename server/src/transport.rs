@@ -18,7 +18,7 @@ use std::{
 
 use bytes::Bytes;
 pub(crate) use lane::Report;
-use lane::{Lane, Observer, says_removed};
+use lane::{Lane, Observer, says};
 use messages::encode_report;
 use parking_lot::Mutex;
 use raft::prelude::{Message, MessageType};
@@ -40,7 +40,7 @@ use tonic_types::StatusExt as _;
 use crate::{
     error::{ApiError, Reason},
     ids::{ClusterId, InstanceId, MemberId},
-    state::Command,
+    state::{Command, MemberRecord},
 };
 
 /// Maximum size of a message from a peer, in bytes: a batch of Raft messages, or one entry larger than a batch, with
@@ -135,35 +135,48 @@ impl Transport {
         let mut request =
             Request::new(FetchEncodingRequest { header: Some(header), ..FetchEncodingRequest::default() });
         request.set_timeout(REPORT_TIMEOUT);
-        client.fetch_encoding(request).await.is_err_and(|status| says_removed(&status))
+        client.fetch_encoding(request).await.is_err_and(|status| says(&status, Reason::Removed))
     }
 
-    /// Whether this member's own data directory is in use at another `address`, so that the one here is a copy. It asks with a
-    /// request that changes nothing.
+    /// Returns once a peer has reported that this member's cluster was given up.
+    pub(crate) async fn given_up(&self) {
+        self.shared.observer.given_up.cancelled().await;
+    }
+
+    /// Asks a member whether their cluster was given up. No answer counts as no.
+    pub(crate) async fn is_given_up_by(&self, peer: &MemberRecord) -> bool {
+        self.ping(&peer.peer_address, peer.id, peer.instance).await.is_err_and(|status| says(&status, Reason::GivenUp))
+    }
+
+    /// Whether this member's own data directory is in use at another `address`, so that the one here is a copy.
     pub(crate) async fn finds_itself_at(&self, address: &str) -> bool {
-        let Shared { cluster, member, instance, settings, .. } = &*self.shared;
-        let instance = Bytes::copy_from_slice(&instance.0);
+        for _ in 0..COPY_CHECKS {
+            let next_check = Instant::now() + COPY_CHECK_INTERVAL;
+            match self.ping(address, self.shared.member, self.shared.instance).await {
+                Ok(()) => return true,
+                Err(status) if is_conclusive(&status) => return false,
+                Err(_) => sleep_until(next_check).await,
+            }
+        }
+        false
+    }
+
+    /// Sends a request that changes nothing. It succeeds if this member of the same cluster runs at the address.
+    async fn ping(&self, address: &str, member: MemberId, instance: InstanceId) -> Result<(), Status> {
+        let Shared { cluster, instance: own_instance, settings, .. } = &*self.shared;
         let header = PeerHeader {
             cluster_id: cluster.to_string(),
             // A member refuses its own id as the sender's. This one belongs to no member, and has no address to be learnt.
             from_member: u64::MAX,
             to_member: member.0,
-            from_instance: instance.clone(),
-            to_instance: instance,
+            from_instance: Bytes::copy_from_slice(&own_instance.0),
+            to_instance: Bytes::copy_from_slice(&instance.0),
             ..PeerHeader::default()
         };
-        let Ok(endpoint) = endpoint(address, settings) else { return false };
+        let endpoint = endpoint(address, settings).map_err(|error| Status::from_error(error.into()))?;
         let request = PrepareVersionRequest { header: Some(header), version: 0, commit: false };
-        for _ in 0..COPY_CHECKS {
-            let next_check = Instant::now() + COPY_CHECK_INTERVAL;
-            match timeout(settings.connect_timeout, connect(&endpoint, settings).prepare_version(request.clone())).await
-            {
-                Ok(Ok(_)) => return true,
-                Ok(Err(status)) if is_conclusive(&status) => return false,
-                _ => sleep_until(next_check).await,
-            }
-        }
-        false
+        let answer = timeout(settings.connect_timeout, connect(&endpoint, settings).prepare_version(request)).await;
+        answer.map_err(|_| Status::deadline_exceeded("the member does not answer"))?.map(drop)
     }
 
     /// Queues Raft messages for their receivers: appends on one connection, all others on another. Never blocks.

@@ -16,6 +16,7 @@ use silhouette_harness::{
     rounds::{live_members, published},
     waiting::eventually,
 };
+use silhouette_proto::v1::CheckReason;
 use silhouette_tests::system::{
     next_seed,
     recovery::{Contents, lose_other_disks, recover, until_without_leader},
@@ -67,10 +68,9 @@ async fn all_rounds_are_served_after_two_disks_are_lost_and_the_old_disks_cannot
     cluster.node_mut(returning).wipe()?;
     fs::rename(&old_disk, cluster.node(returning).data())?;
     cluster.node_mut(returning).start().await?;
-    cluster.node(returning).logs("the stream to a peer failed").await?;
+    cluster.node(returning).unready_for(CheckReason::GivenUp).await?;
     published(&cluster, "afterwards", &RoundSpec::for_workers(1), 1).await?;
-    let old = cluster.node(returning).wire()?.status().await?;
-    assert_eq!((cluster_id(&cluster, returning).await?, old.leader_id, old.rounds_known), (lost, 0, 3));
+    assert_eq!(cluster_id(&cluster, returning).await?, lost);
     cluster.passed();
     Ok(())
 }
@@ -195,6 +195,24 @@ async fn a_recovery_needs_an_administrator_is_audited_and_keeps_tokens_and_revoc
     client_with(&kept)?.start_and_publish("afterwards", &spec, "w0", [("key", "1")]).await?;
     let refused = client_with(&revoked)?.list_rounds().await.err().context("a revoked token is accepted")?;
     assert_eq!(refused.reason(), "UNAUTHENTICATED");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn diagnostics_do_not_grow_with_the_names_of_workers() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let (client, names) = (cluster.client()?, ["first-worker", "second-worker"]);
+    for (id, publishers) in [("open", &names[..1]), ("ready", &names[..])] {
+        let uid = client.start_round(id, &RoundSpec::for_named_workers(names)).await?.uid;
+        for name in publishers {
+            client.publish(uid, *name, [(*name, "1")]).await?;
+        }
+    }
+    client.wait(client.get_round("ready").await?.uid).await?;
+    let rounds = client.cluster().diagnostics(&cluster.endpoints()[0].parse()?).await?.rounds;
+    let counts: Vec<_> = rounds.iter().map(|round| (round.workers_published, round.workers_expected)).collect();
+    ensure!(counts == [(1, 2), (2, 2)] && !format!("{rounds:?}").contains("-worker"), "{rounds:?}");
     cluster.passed();
     Ok(())
 }

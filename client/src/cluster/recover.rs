@@ -53,7 +53,8 @@ pub(super) async fn plan(cluster: &Cluster, lost: &[String]) -> Result<Recovery,
     }
     let Survivor { node, is_resumed, given_up } = survivor::choose(&nodes, silent, lost)?;
     let (identity, is_copy) = (node.status.identity.clone(), node.is_copy());
-    if !is_copy {
+    // Neither is meant to take the place of the cluster that the other members have.
+    if !is_copy && !node.is_given_up() {
         check_gone(cluster, &given_up).await?;
     }
     let is_lost = |round: &&Round| {

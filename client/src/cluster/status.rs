@@ -32,6 +32,8 @@ pub enum CheckReason {
     LostWrites,
     /// Of `disk`: the member has committed entries that its leader does not have. Its data is sound.
     AheadOfLeader,
+    /// Of `disk`: another member of its cluster was recovered, and has founded a new one. Its data is sound.
+    GivenUp,
     /// Of `disk`: the data directory is a copy, whose original runs at another address. Its data is sound.
     CopyOfRunningMember,
     /// Of `disk`: the data directory was moved, unmounted or replaced while the node ran.
@@ -256,6 +258,7 @@ pub(super) fn read_check(check: v1::Check) -> Check {
         v1::CheckReason::Unspecified => None,
         v1::CheckReason::LostWrites => Some(CheckReason::LostWrites),
         v1::CheckReason::AheadOfLeader => Some(CheckReason::AheadOfLeader),
+        v1::CheckReason::GivenUp => Some(CheckReason::GivenUp),
         v1::CheckReason::CopyOfRunningMember => Some(CheckReason::CopyOfRunningMember),
         v1::CheckReason::DirectoryMoved => Some(CheckReason::DirectoryMoved),
         v1::CheckReason::TooManyOpenFiles => Some(CheckReason::TooManyOpenFiles),

@@ -33,6 +33,8 @@ pub(super) struct Upload {
     chunks: Arc<Chunks>,
     /// The number of chunks that are known to be durable.
     durable: u64,
+    /// The most that ever were. A node drops the chunks of an upload that it has refused.
+    most_durable: u64,
     /// Addresses that this client could not connect to.
     unreachable: BTreeSet<Address>,
 }
@@ -45,7 +47,16 @@ enum End {
 
 impl Upload {
     pub(super) fn new(network: Arc<Network>, round: RoundUid, worker: String, id: [u8; 16], chunks: Chunks) -> Self {
-        Self { network, round, worker, id, chunks: Arc::new(chunks), durable: 0, unreachable: BTreeSet::new() }
+        Self {
+            network,
+            round,
+            worker,
+            id,
+            chunks: Arc::new(chunks),
+            durable: 0,
+            most_durable: 0,
+            unreachable: BTreeSet::new(),
+        }
     }
 
     pub(super) async fn run(
@@ -166,9 +177,12 @@ impl Upload {
             match self.event(&mut events).await {
                 Ok(Event::Durable(durable)) => {
                     let reached = Self::checked(durable.next_sequence, self.durable, next)?;
-                    // This counts as progress even if nothing new is durable: the cluster is processing earlier
-                    // uploads.
-                    attempts.progressed();
+                    // If nothing new is durable, the cluster is processing earlier uploads, which counts as progress too. Sending the
+                    // same chunks again does not, or a refusal that looks passing would be retried for ever.
+                    if reached == self.durable || reached > self.most_durable {
+                        attempts.progressed();
+                    }
+                    self.most_durable = self.most_durable.max(reached);
                     if reached > self.durable {
                         self.durable = reached;
                         observe(Progress { done: self.chunks.bytes_before(reached), total });

@@ -1,5 +1,6 @@
 //! Converts the state to protocol messages.
 
+use bytes::Bytes;
 use silhouette_okvs::{RowLayout, ValueLayout};
 use silhouette_pir::{HintSize, okvs};
 use silhouette_proto::v1::{self, round_spec};
@@ -120,6 +121,15 @@ pub(super) fn round_for(state: &State, round: &Round, only_worker: &str) -> v1::
 
 pub(super) fn round(state: &State, round: &Round) -> v1::Round {
     v1::Round { spec: Some(spec(round.spec())), workers: workers(round), ..round_in_brief(state, round) }
+}
+
+/// A round for a message that has all rounds, for which their manifests and the names of their workers could be too large. It lists
+/// only the workers that are uploading.
+pub(super) fn round_without_names(state: &State, round: &Round) -> v1::Round {
+    let uploading =
+        round.staged_chunks().map(|(_, staged_chunks)| v1::WorkerStatus { staged_chunks, ..Default::default() });
+    let spec = Some(spec_with_count(round.spec()));
+    v1::Round { spec, workers: uploading.collect(), manifest: Bytes::new(), ..round_in_brief(state, round) }
 }
 
 /// A round without the names of workers, which may be many. Only the spec of a Ready round has them: that is what

@@ -10,6 +10,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLockReadGuard};
 use raft::prelude::{Message, MessageType};
+use silhouette_proto::v1::PeerHeader;
 use tokio::sync::{Semaphore, oneshot, watch};
 use tonic::Status;
 
@@ -405,6 +406,17 @@ impl Consensus {
         self.send(Input::Compact(done));
         // The raft thread drops the sender if it stops.
         finished.await.ok();
+    }
+
+    /// Whether a request comes from a cluster that this member knows to be given up.
+    pub(crate) fn is_from_given_up_cluster(&self, header: &PeerHeader) -> bool {
+        // The identity is locked while it is written, and the heartbeats of a running member must not wait for that.
+        let is_ordinary =
+            header.cluster_id == self.cluster_id().as_str() && self.status().borrow().storage_fault.is_none();
+        !is_ordinary && {
+            let identity = self.store().identity();
+            *header.to_instance == identity.instance().0 && identity.is_given_up(&header.cluster_id)
+        }
     }
 
     /// Stops serving and writing, as after a failed write. The first fault stays.

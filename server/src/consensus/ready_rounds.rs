@@ -27,6 +27,8 @@ pub(crate) struct ReadyRound {
     pub(crate) value_type: Option<ValueType>,
     /// Whether it holds the buckets of a hashed list.
     pub(crate) hashed: bool,
+    /// Whether it was started for a list, or for a part of one. Only nodes know that.
+    pub(crate) is_for_list: bool,
     pub(crate) manifest: Option<Manifest>,
     /// With a manifest: the other rounds of its list.
     pub(crate) parts: Vec<RoundUid>,
@@ -56,6 +58,7 @@ impl ReadyRound {
             values: round.parameters().map_or(spec.values, |parameters| parameters.values(spec)),
             value_type: spec.value_type,
             hashed: spec.hashed,
+            is_for_list: round.is_for_list(),
             manifest: round.record.manifest.clone().map(Manifest::new),
             parts: round.record.parts.clone(),
         }

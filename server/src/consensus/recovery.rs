@@ -32,6 +32,10 @@ impl Consensus {
         let Some(new) = store.pending_recovery()? else { return Ok(()) };
         if let Some(stored) = store.cluster_record()?.filter(|stored| *stored.id() != new) {
             tracing::warn!(lost = %stored.id(), %new, "recovering: this member becomes the only voter of a new cluster");
+            // At another address, this is a copy, and the old cluster may rightly go on.
+            if stored.member(survivor.id).is_some_and(|recorded| recorded.peer_address == survivor.peer_address) {
+                store.give_up_cluster()?;
+            }
             found(store, stored.id(), new.clone(), survivor, settings)?;
         }
         store.finish_recovery(new)

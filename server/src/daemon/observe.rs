@@ -20,7 +20,7 @@ use crate::{
     node::{Lifecycle, Member, NodeHandle},
     readiness::{Confirmation, Membership, Observation, Readiness, ServedRound, Verdict},
     state::RaftConfiguration,
-    storage::Identity,
+    storage::{Identity, StorageError},
 };
 
 /// Pause before the voters are asked again whether this member was removed, since they learn of it one after another.
@@ -83,6 +83,15 @@ pub(crate) async fn ask_leader(node: NodeHandle, consensus: Consensus) {
                 sleep(settings.interval).await;
             }
         }
+    }
+}
+
+/// Stops this member for good once a peer says that their cluster was given up.
+pub(crate) async fn stop_when_given_up(consensus: Consensus) {
+    consensus.transport().given_up().await;
+    consensus.stop_serving((&StorageError::GivenUp).into());
+    if let Err(error) = block_in_place(|| consensus.store().give_up_cluster()) {
+        tracing::error!(%error, "cannot record why this member has stopped; a restart may hide it");
     }
 }
 

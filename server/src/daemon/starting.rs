@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use futures::future::join_all;
 use tokio::task::{JoinSet, block_in_place};
 
 use super::{
     NodeError,
-    observe::{ask_leader, detect_removal},
+    observe::{ask_leader, detect_removal, stop_when_given_up},
 };
 use crate::{
     client_api::upgrade,
@@ -165,12 +166,15 @@ impl NodeHandle {
         let settings = TransportSettings { connector: self.access().connector(), ..raft.transport() };
         let transport = Transport::new(cluster.clone(), id, instance, self.advertised().peer, settings);
         let settings = RaftSettings { apply_lag: self.settings().configuration.readiness.apply_lag, ..raft.settings() };
-        let original = self.find_original(&store, id, &transport).await?;
-        let consensus = block_in_place(|| match original {
-            Some(original) => {
-                let why = StorageError::CopyOfRunningMember { original };
-                Consensus::start_stopped(Arc::clone(&store), settings, transport, why)
-            }
+        let objection = if is_given_up(&store, &cluster, id, &transport).await? {
+            Some(StorageError::GivenUp)
+        } else {
+            self.find_original(&store, id, &transport)
+                .await?
+                .map(|original| StorageError::CopyOfRunningMember { original })
+        };
+        let consensus = block_in_place(|| match objection {
+            Some(why) => Consensus::start_stopped(Arc::clone(&store), settings, transport, why),
             None => Consensus::start(Arc::clone(&store), settings, transport),
         })?;
         self.access().note_members(&consensus.state());
@@ -190,6 +194,7 @@ impl NodeHandle {
         tasks.spawn(tasks::observe_rounds(consensus.clone(), Arc::clone(self.metrics())));
         tasks.spawn(ask_leader(self.clone(), consensus.clone()));
         tasks.spawn(detect_removal(consensus.clone()));
+        tasks.spawn(stop_when_given_up(consensus.clone()));
         let member = Member { consensus, encodings };
         tasks.spawn(upgrade(self.clone(), member.clone()));
         tracing::info!(member = %id, %cluster, %instance, "running as a member");
@@ -261,7 +266,27 @@ impl NodeHandle {
     }
 }
 
-/// Why a cluster must not be recovered from this member. A copy, and a member that is ahead of its leader, have stopped with sound data.
+/// Whether a recovery has given up this member's cluster. It asks the other members before Raft starts, so that old members who return
+/// together serve nothing.
+async fn is_given_up(
+    store: &Store,
+    cluster: &ClusterId,
+    id: MemberId,
+    transport: &Transport,
+) -> Result<bool, StorageError> {
+    if store.identity().is_given_up(cluster.as_str()) {
+        return Ok(true);
+    }
+    let Some(record) = store.cluster_record()? else { return Ok(false) };
+    let others = record.members().filter(|other| other.id != id && other.state != MemberState::Removed);
+    let is_given_up = join_all(others.map(|other| transport.is_given_up_by(other))).await.contains(&true);
+    if is_given_up {
+        block_in_place(|| store.give_up_cluster())?;
+    }
+    Ok(is_given_up)
+}
+
+/// Why a cluster must not be recovered from this member. One that has stopped with sound data may be the survivor.
 fn why_not_a_survivor(consensus: &Consensus) -> Option<String> {
     let status = consensus.status().borrow().clone();
     if let Some(leader) = status.leader {

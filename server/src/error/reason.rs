@@ -51,6 +51,8 @@ impl ApiError {
             Self::Uninitialised => Reason::Uninitialised,
             Self::Removed { .. } => Reason::Removed,
             Self::WrongCluster { .. } | Self::OtherFounding { .. } => Reason::WrongCluster,
+            Self::GivenUp => Reason::GivenUp,
+            Self::SeriesHasList { .. } => Reason::SeriesMixed,
             Self::WrongMember { .. } => Reason::WrongMember,
             Self::WrongInstance { .. } => Reason::WrongInstance,
             Self::AlreadyInitialised { .. } => Reason::AlreadyInitialised,

@@ -24,6 +24,10 @@ pub(crate) const PUSHBACK: &str = "grpc-retry-pushback-ms";
 /// The metadata key that marks the refusal of a revoked caller.
 pub(crate) const REVOKED: &str = "revoked";
 
+/// The longest key that a refusal names. Metadata travels in trailers, which many clients limit to 8 KiB, and in which base64 is
+/// applied twice.
+const MAX_NAMED_KEY_BYTES: usize = 2 << 10;
+
 type Metadata = Vec<(&'static str, String)>;
 
 impl ApiError {
@@ -74,6 +78,8 @@ impl ApiError {
                 vec![("confIndex", index.to_string())]
             }
             Self::Unreadable { .. } => vec![("fields", String::new())],
+            Self::GivenUp => Vec::new(),
+            Self::SeriesHasList { series, .. } => vec![("series", series.clone()), ("hashed", false.to_string())],
             Self::LimitReached { limit, allowed } => {
                 vec![("limit", allowed.to_string()), ("setting", limit.setting().to_owned())]
             }
@@ -153,7 +159,8 @@ impl ApiError {
 }
 
 fn of_rejection(rejection: &Rejection) -> Metadata {
-    let encoded = |key: &UserKey| ("key", STANDARD.encode(key.expose()));
+    let encoded =
+        |key: &UserKey| (key.expose().len() <= MAX_NAMED_KEY_BYTES).then(|| ("key", STANDARD.encode(key.expose())));
     match rejection {
         Rejection::RoundNotFound { uid } => vec![("roundUid", uid.to_string())],
         Rejection::RoundClosed { id, phase } | Rejection::RoundNotReady { id, phase } => {
@@ -204,8 +211,10 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
         | Rejection::PublicationDiffers { worker }
         | Rejection::PublicationIncomplete { worker } => vec![("worker", worker.to_string())],
         Rejection::TooManyPairs { id, limit } => vec![("roundId", id.to_string()), ("limit", limit.to_string())],
-        Rejection::DuplicateKey { key } => vec![encoded(key)],
-        Rejection::KeyConflict { key, worker } => vec![encoded(key), ("worker", worker.to_string())],
+        Rejection::DuplicateKey { key } => encoded(key).into_iter().collect(),
+        Rejection::KeyConflict { key, worker } => {
+            encoded(key).into_iter().chain([("worker", worker.to_string())]).collect()
+        }
         Rejection::WorkerNotExpected { worker, id } => {
             vec![("worker", worker.to_string()), ("roundId", id.to_string())]
         }

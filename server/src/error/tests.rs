@@ -97,6 +97,8 @@ fn samples() -> Vec<ApiError> {
         ApiError::Removed { member },
         ApiError::WrongCluster { ours: ours.clone() },
         ApiError::WrongMember { ours: member },
+        ApiError::GivenUp,
+        ApiError::SeriesHasList { id: id(), series: "daily".to_owned() },
         ApiError::WrongInstance { ours: InstanceId([3; 16]) },
         ApiError::AlreadyInitialised { cluster: ours },
         ApiError::ConfigurationChanged { index },

@@ -159,6 +159,7 @@ fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape) -> ReadyRound {
         },
         value_type: ValueType::from_wire(shape.value_type()),
         hashed: shape.hashed,
+        is_for_list: false,
         manifest: None,
         parts: Vec::new(),
     }

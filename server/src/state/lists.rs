@@ -2,7 +2,7 @@
 
 use silhouette_proto::{SERIES_WORKER, series_of};
 
-use super::{ExpectedWorkers, Phase, Round, State};
+use super::{ExpectedWorkers, Phase, Round, RoundSpec, State};
 use crate::ids::ClusterTime;
 
 /// How long a Ready round waits for its manifest. After a day, its publisher has died or lost a race.
@@ -12,6 +12,11 @@ impl State {
     /// The list that readers of a series get, whether it is hashed or not.
     pub fn list_in_service(&self, series: &str) -> Option<&Round> {
         self.lists_newest_first(series).next().map(|(_, list)| list)
+    }
+
+    /// Whether a series has a round that was started for a list, and has not failed.
+    pub(crate) fn has_list(&self, series: &str) -> bool {
+        self.rounds_of_series(series).any(|(_, round)| round.is_published_list() || round.is_unfinished_list())
     }
 
     /// The rounds that readers of a series can get, each with its number.
@@ -49,16 +54,27 @@ impl State {
     }
 }
 
+impl RoundSpec {
+    /// Whether its only worker is the publisher of a series. Other rounds may merely have the name of a list.
+    pub(crate) fn is_of_publisher(&self) -> bool {
+        let ExpectedWorkers::Names(workers) = &self.expected else { return false };
+        workers.iter().all(|worker| worker.as_str() == SERIES_WORKER)
+    }
+}
+
 impl Round {
     /// Whether this round of a series is Ready, and has a manifest if it needs one.
     fn can_be_in_service(&self) -> bool {
         if self.spec().hashed { self.record.manifest.is_some() } else { self.ready().is_some() }
     }
 
-    /// Whether its only worker is the publisher of a series. Other rounds may merely have the name of a list.
     pub(super) fn is_of_publisher(&self) -> bool {
-        let ExpectedWorkers::Names(workers) = &self.spec().expected else { return false };
-        workers.iter().all(|worker| worker.as_str() == SERIES_WORKER)
+        self.spec().is_of_publisher()
+    }
+
+    /// Whether it was started for a list, or for a part of one.
+    pub(crate) fn is_for_list(&self) -> bool {
+        self.spec().hashed || (self.is_of_publisher() && series_of(self.id().as_str()).is_some())
     }
 
     /// Whether this round of a series was published as a list.

@@ -197,6 +197,11 @@ impl Database {
         self.rocks.property_int_value_cf(&self.family(family), name).ok().flatten().unwrap_or_default()
     }
 
+    /// Flushes and compactions that have failed. `RocksDB` counts those of all column families in the default one.
+    pub(super) fn background_errors(&self) -> u64 {
+        self.rocks.property_int_value(properties::BACKGROUND_ERRORS).ok().flatten().unwrap_or_default()
+    }
+
     /// All records whose key is at least `from`, in order of their keys.
     pub(super) fn scan(&self, family: Family, from: &[u8]) -> impl Iterator<Item = Result<Record, StorageError>> + '_ {
         self.rocks
@@ -227,8 +232,8 @@ impl Database {
 
     /// Waits while the disk is behind with earlier writes, unless the database has failed.
     pub(super) fn wait_for_disk(&self) {
-        let any = |name, min| Family::ALL.into_iter().any(|family| self.property(family, name) >= min);
-        while any(properties::NUM_IMMUTABLE_MEM_TABLE, BUFFERS_BEHIND) && !any(properties::BACKGROUND_ERRORS, 1) {
+        let is_behind = |family| self.property(family, properties::NUM_IMMUTABLE_MEM_TABLE) >= BUFFERS_BEHIND;
+        while Family::ALL.into_iter().any(is_behind) && self.background_errors() == 0 {
             thread::sleep(BEHIND_PAUSE);
         }
     }

@@ -103,6 +103,12 @@ pub enum StorageError {
              see \"Disks were restored from snapshots\" in the manual"
     )]
     AheadOfLeader,
+    /// Another member was recovered, and has founded a new cluster.
+    #[error(
+        "this member's cluster was given up when another member was recovered, so it has stopped; its data directory is \
+             unchanged, and may have writes that the recovered cluster lacks; if you do not need those, empty it, and add the node again"
+    )]
+    GivenUp,
     /// The same data directory is in use at another address.
     #[error(
         "this data directory is a copy of a running member, which answers at {original}, so this node takes no part in that \

@@ -17,6 +17,7 @@ pub struct Fault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FaultCause {
     AheadOfLeader,
+    GivenUp,
     CopyOfRunningMember,
     LostWrites,
     DirectoryMoved,
@@ -42,13 +43,14 @@ impl Fault {
 
     /// Whether the member has stopped only to protect its data or its cluster, so that a cluster may be recovered from it.
     pub(crate) const fn has_sound_data(&self) -> bool {
-        matches!(self.cause, FaultCause::AheadOfLeader | FaultCause::CopyOfRunningMember)
+        matches!(self.cause, FaultCause::AheadOfLeader | FaultCause::GivenUp | FaultCause::CopyOfRunningMember)
     }
 
     /// The reason that the failing check `disk` gives.
     pub(crate) const fn reason(&self) -> CheckReason {
         match self.cause {
             FaultCause::AheadOfLeader => CheckReason::AheadOfLeader,
+            FaultCause::GivenUp => CheckReason::GivenUp,
             FaultCause::CopyOfRunningMember => CheckReason::CopyOfRunningMember,
             FaultCause::LostWrites => CheckReason::LostWrites,
             FaultCause::DirectoryMoved => CheckReason::DirectoryMoved,
@@ -62,6 +64,7 @@ impl From<&StorageError> for Fault {
     fn from(error: &StorageError) -> Self {
         let cause = match error {
             StorageError::AheadOfLeader => FaultCause::AheadOfLeader,
+            StorageError::GivenUp => FaultCause::GivenUp,
             StorageError::CopyOfRunningMember { .. } => FaultCause::CopyOfRunningMember,
             StorageError::LogCut { .. } => FaultCause::LostWrites,
             StorageError::Moved { .. } => FaultCause::DirectoryMoved,

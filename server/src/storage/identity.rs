@@ -44,6 +44,9 @@ pub enum Identity {
         id: MemberId,
         /// Whether the member was removed from the cluster: it never takes part again.
         removed: bool,
+        /// Clusters of this member that a recovery has given up. If the present one is among them, the member does not run.
+        #[serde(default, rename = "givenUp", skip_serializing_if = "Vec::is_empty")]
+        given_up: Vec<ClusterId>,
     },
 }
 
@@ -53,6 +56,11 @@ impl Identity {
         match self {
             Self::Uninitialised { instance } | Self::Member { instance, .. } => *instance,
         }
+    }
+
+    /// Whether a recovery has given up this cluster, to which the member belongs or once belonged.
+    pub(crate) fn is_given_up(&self, cluster: &str) -> bool {
+        matches!(self, Self::Member { given_up, .. } if given_up.iter().any(|id| id.as_str() == cluster))
     }
 
     /// Checks that the directory belongs to this member, or to none yet.
@@ -125,7 +133,7 @@ mod tests {
 
     fn member(version: u32) -> Identity {
         let (instance, cluster) = (InstanceId([7; 16]), "c1".parse().expect("an id"));
-        Identity::Member { instance, cluster, id: MemberId(2), removed: false, version }
+        Identity::Member { instance, cluster, id: MemberId(2), removed: false, version, given_up: Vec::new() }
     }
 
     fn written(identity: &Identity) -> String {

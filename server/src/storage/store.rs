@@ -208,11 +208,22 @@ impl Store {
         let instance = identity.instance();
         identity.check(&cluster, id)?;
         if matches!(*identity, Identity::Uninitialised { .. }) {
-            let member = Identity::Member { instance, cluster, id, removed: false, version };
+            let member = Identity::Member { instance, cluster, id, removed: false, version, given_up: Vec::new() };
             member.write(self.directory())?;
             *identity = member;
         }
         Ok(())
+    }
+
+    /// Records that a recovery has given up the member's present cluster.
+    pub(crate) fn give_up_cluster(&self) -> Result<(), StorageError> {
+        let mut identity = self.identity.lock();
+        if let Identity::Member { cluster, given_up, .. } = &mut *identity
+            && !given_up.contains(cluster)
+        {
+            given_up.push(cluster.clone());
+        }
+        identity.write(self.directory())
     }
 
     /// Assigns a member's directory to another cluster, in which it keeps its member id.

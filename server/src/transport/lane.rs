@@ -21,7 +21,8 @@ use tokio::{
     time::{sleep, timeout},
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, transport::Channel};
+use tokio_util::sync::CancellationToken;
+use tonic::{Status, transport::Channel};
 use tonic_types::StatusExt;
 
 use super::messages::{encode_message, message_bytes};
@@ -49,6 +50,8 @@ pub(super) struct Observer {
     unreachable: RwLock<Option<Report>>,
     pub(super) refused: OnceLock<Report>,
     removed: watch::Sender<bool>,
+    /// Cancelled once a peer has reported that this member's cluster was given up.
+    pub(super) given_up: CancellationToken,
     /// Whether this member's disk is nearly full, as reported in its requests.
     pub(super) disk_nearly_full: OnceLock<Arc<AtomicBool>>,
 }
@@ -59,6 +62,7 @@ impl Observer {
             unreachable: RwLock::new(None),
             refused: OnceLock::new(),
             removed: watch::Sender::new(false),
+            given_up: CancellationToken::new(),
             disk_nearly_full: OnceLock::new(),
         }
     }
@@ -84,17 +88,19 @@ impl Observer {
 
     /// Handles a stream that a peer rejected or broke off.
     fn failed(&self, member: MemberId, status: &Status) {
-        if says_removed(status) && !self.removed.send_replace(true) {
+        if says(status, Reason::GivenUp) {
+            self.given_up.cancel();
+        }
+        if says(status, Reason::Removed) && !self.removed.send_replace(true) {
             tracing::warn!(peer = %member, "a peer reports that this member was removed from the cluster");
         }
         self.unreachable(member);
     }
 }
 
-/// Whether a peer rejects a request because its sender was removed.
-pub(super) fn says_removed(status: &Status) -> bool {
-    status.code() == Code::FailedPrecondition
-        && status.get_details_error_info().is_some_and(|info| info.reason == Reason::Removed.as_str())
+/// Whether a peer rejects a request for this reason.
+pub(super) fn says(status: &Status, reason: Reason) -> bool {
+    status.code() == reason.code() && status.get_details_error_info().is_some_and(|info| info.reason == reason.as_str())
 }
 
 /// Reports a peer that accepts no connections. If a stream that worked has just ended with `status`, tries to

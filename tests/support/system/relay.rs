@@ -51,6 +51,11 @@ pub trait Interference: Send + 'static {
     fn replace(&mut self, _method: &str, message: Bytes) -> Bytes {
         message
     }
+
+    /// Whether the refusal of an upload loses its details, as at a proxy that limits trailers.
+    fn drops_details(&self) -> bool {
+        false
+    }
 }
 
 /// A relay for the services `Rounds`, `Retrieval`, `Mirroring` and `Health`. It also takes gRPC-Web, and ends when it is dropped.
@@ -134,7 +139,14 @@ impl<const SERVICE: usize> Service<http::Request<Body>> for Forwarder<SERVICE> {
             poll_fn(|context| node.poll_ready(context)).await?;
             let response = node.call(request).await?;
             if is_health_check || matches!(method.as_str(), "PublishValues" | "WatchRound") {
-                return anyhow::Ok(response);
+                let drops_details = interference.lock().drops_details();
+                let change = move |mut frame: http_body::Frame<Bytes>| {
+                    if drops_details && let Some(trailers) = frame.trailers_mut() {
+                        trailers.remove("grpc-status-details-bin");
+                    }
+                    frame
+                };
+                return anyhow::Ok(response.map(|body| Body::new(body.map_frame(change))));
             }
             let (head, body) = response.into_parts();
             let body = body.collect().await?;

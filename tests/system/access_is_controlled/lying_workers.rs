@@ -1,5 +1,7 @@
 //! What docs/privacy.md says that a lying worker can do with an ordinary token, and what stops it.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Error, RoundSpec, lists::SigningKey};
 use silhouette_harness::{certificates::Certificates, cluster::Cluster, configuration::Configuration};
@@ -81,21 +83,18 @@ async fn a_worker_can_count_the_pairs_of_the_others() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_worker_can_replace_an_unhashed_list_unless_its_token_is_limited_to_other_rounds() -> Result<()> {
+async fn a_workers_round_cannot_replace_an_unhashed_list() -> Result<()> {
     let setting = Setting::new().await?;
-    let (prices, spec) = (setting.honest.series("prices"), RoundSpec::for_workers(1).max_pairs(10));
+    let (prices, liar) = (setting.honest.series("prices"), setting.worker("liar", &[]).await?);
     prices.publish([("tea", "3")]).await?;
-    let last = format!("prices/{}", u64::MAX);
-    let limited = setting.worker("limited", &["--rounds", "levels-*"]).await?;
-    refused(limited.start_round(&last, &spec).await, "FORBIDDEN")?;
-
-    let liar = setting.worker("liar", &[]).await?;
-    let round = liar.start_round(&last, &spec).await?;
-    liar.publish(round.uid, "liar", [("tea", "999")]).await?;
-    liar.wait(round.uid).await?;
-    ensure!(prices.get("tea").await? == Some(b"999".to_vec()));
-    ensure!(prices.publish([("tea", "4")]).await.is_err(), "the publisher has found a higher number");
-    prices.rollback().await?;
+    let left_empty = RoundSpec::for_named_workers(["publisher"]).deadline(Duration::from_secs(1)).seal_at_deadline();
+    for spec in [RoundSpec::for_workers(1), left_empty] {
+        refused(liar.start_round("prices/2027", &spec).await, "SERIES_MIXED")?;
+    }
+    refused(setting.honest.start_round("prices/2027", &RoundSpec::for_workers(1)).await, "SERIES_MIXED")?;
+    for id in ["prices/of-2027", "steps/1", "steps/2"] {
+        liar.start_round(id, &RoundSpec::for_workers(1)).await?;
+    }
     prices.publish([("tea", "4")]).await?;
     ensure!(prices.get("tea").await? == Some(b"4".to_vec()));
     setting.cluster.passed();

@@ -97,7 +97,7 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
     if !recovery.is_copy && !recovery.given_up.is_empty() {
         let names: Vec<_> = recovery.given_up.iter().map(|member| member.name.as_str()).collect();
         warnings.push(format!(
-            "erase the old disks of {} if they turn up, since they could form a second cluster that clients would trust",
+            "keep the survivor running at its address, where the old disks of {} learn that they must stop if they turn up",
             names.join(", ")
         ));
     }

@@ -41,9 +41,14 @@ impl Node {
         self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::CopyOfRunningMember))
     }
 
+    pub(super) fn is_given_up(&self) -> bool {
+        self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::GivenUp))
+    }
+
     /// Whether it has stopped for good, although its data is sound.
     fn has_left(&self) -> bool {
-        self.is_copy() || self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::AheadOfLeader))
+        let reason = self.fault().and_then(|fault| fault.reason);
+        matches!(reason, Some(CheckReason::AheadOfLeader | CheckReason::GivenUp | CheckReason::CopyOfRunningMember))
     }
 
     /// What to add to a refusal if the node has stopped without a typed reason, and another release might give one.
@@ -311,7 +316,7 @@ mod tests {
             problem(&nodes, &[])
         };
         let own = env!("CARGO_PKG_VERSION");
-        for sound in [CheckReason::AheadOfLeader, CheckReason::CopyOfRunningMember] {
+        for sound in [CheckReason::AheadOfLeader, CheckReason::GivenUp, CheckReason::CopyOfRunningMember] {
             assert_eq!(stopped(Some(sound), own), "");
         }
         for defect in [Some(CheckReason::LostWrites), None] {

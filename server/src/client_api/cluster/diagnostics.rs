@@ -46,8 +46,7 @@ pub(super) async fn diagnostics(node: &NodeHandle, caller: &Caller) -> v1::GetDi
     let rounds = state
         .live_rounds()
         .filter(|round| caller.may_see(round.id()))
-        // All rounds are in one message, for which their manifests could be too large.
-        .map(|round| v1::Round { manifest: Bytes::new(), ..wire::round(&state, round) })
+        .map(|round| wire::round_without_names(&state, round))
         .collect();
     drop(state);
     v1::GetDiagnosticsResponse {

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use silhouette_proto::v1;
+use silhouette_proto::{series_of, v1};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tracing::Instrument as _;
 
@@ -209,6 +209,7 @@ impl Starts {
             }
             (checked, _) => checked?,
         }
+        check_replaces_no_list(state, caller, &id, &spec)?;
         check_ended_rounds(state, now)?;
         self.check_turn(&claim_to_start(caller, &id))?;
         if spec.starts_small() {
@@ -300,6 +301,17 @@ fn can_never_fit(state: &State, refusal: &ApiError) -> bool {
 fn is_rival(caller: &Caller, refusal: &ApiError, id: &RoundId, other: &RoundId) -> bool {
     let is_share = matches!(refusal, ApiError::GrantShareExceeded { .. } | ApiError::GrantBudgetExceeded { .. });
     !is_share || caller.has_grant_for_both(id, other)
+}
+
+/// Readers of an unhashed series get its newest Ready round, so only a publisher may add one. A hashed round needs a manifest for that.
+fn check_replaces_no_list(state: &State, caller: &Caller, id: &RoundId, spec: &RoundSpec) -> Result<(), ApiError> {
+    let is_allowed = spec.hashed || (spec.is_of_publisher() && caller.may_start_list(id));
+    match series_of(id.as_str()) {
+        Some((series, _)) if !is_allowed && state.has_list(series) => {
+            Err(ApiError::SeriesHasList { id: id.clone(), series: series.to_owned() })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Refuses a new round while the cluster has as many ended ones as its memory allows. None of their names may be freed early.

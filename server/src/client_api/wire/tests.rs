@@ -74,7 +74,14 @@ fn an_identity_follows_from_the_directory_and_the_log() {
     assert_eq!((nobody.state(), nobody.member_id), (v1::MemberState::Uninitialised, 0));
     assert_eq!((nobody.cluster_id.as_str(), nobody.instance_id.as_str()), ("", "07".repeat(16).as_str()));
 
-    let member = |removed| Identity::Member { instance, cluster: cluster(), id: MemberId(3), removed, version: 1 };
+    let member = |removed| Identity::Member {
+        instance,
+        cluster: cluster(),
+        id: MemberId(3),
+        removed,
+        version: 1,
+        given_up: Vec::new(),
+    };
     assert_eq!(reported(&member(false), None).state(), v1::MemberState::Joining);
     let voter = reported(&member(false), Some(MemberState::Voter));
     assert_eq!((voter.state(), voter.member_id, voter.cluster_id.as_str()), (v1::MemberState::Voter, 3, "c"));

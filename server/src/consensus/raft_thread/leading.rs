@@ -345,9 +345,13 @@ impl RaftThread {
 
     /// Whether an answer to a heartbeat should be dropped. While raft probes where a member's log ends, each answer makes it read and
     /// send the same entries again. A member that has just installed a snapshot answers all the heartbeats of that time at once.
+    ///
+    /// A member that has caught up may stay in that state. Nothing is sent to it, and reads wait for its answers.
     pub(super) fn would_repeat_probe(&mut self, member: u64) -> bool {
         let raft = &self.node.raft;
-        let is_probed = raft.prs().get(member).is_some_and(|progress| progress.state == ProgressState::Probe);
+        let is_probed = raft.prs().get(member).is_some_and(|progress| {
+            progress.state == ProgressState::Probe && progress.matched < raft.raft_log.last_index()
+        });
         raft.state == StateRole::Leader && is_probed && !self.leader_state.probed.insert(member)
     }
 

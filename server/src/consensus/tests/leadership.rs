@@ -1,7 +1,7 @@
 //! Changes of leadership, and their effect on pending calls.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -182,5 +182,25 @@ async fn a_follower_that_cannot_reach_a_living_leader_campaigns_only_for_a_while
     follower.compact_log().await;
     let status = nodes[1].wait("for its status", |status| status.ticked > asked + quick_elections().tick).await;
     assert_eq!(status.leader, Some(MemberId(1)));
+    stop(nodes).await;
+}
+
+#[tokio::test]
+async fn reads_wait_for_no_tick_while_followers_that_have_caught_up_are_probed() {
+    let nodes = three(settings()).await;
+    let leader = nodes[0].consensus();
+    nodes[0]
+        .wait("for acknowledgements", |status| status.progress.iter().all(|it| it.matched == status.last_index))
+        .await;
+    for follower in [2, 3] {
+        leader.inner.inputs.send(Input::Unreachable(MemberId(follower))).unwrap();
+    }
+    // A read needs one heartbeat for each follower. A slow machine may take many attempts until five fall between two ticks.
+    let mut sent = Vec::new();
+    while !sent.windows(6).any(|sent: &[usize]| sent[5] - sent[0] <= 2 * 5) {
+        assert!(sent.len() < 200, "each read waits for the heartbeats of a tick");
+        leader.read_index().await.unwrap();
+        sent.push(nodes[0].network.heartbeats.load(Ordering::Relaxed));
+    }
     stop(nodes).await;
 }

@@ -69,6 +69,7 @@ pub(crate) struct MemoryNetwork {
     pub(super) longest_append: AtomicUsize,
     /// The number of messages with entries, including those that were lost.
     pub(super) appends: AtomicUsize,
+    pub(super) heartbeats: AtomicUsize,
 }
 
 /// A member's acknowledgements of entries after an index, which are delivered later.
@@ -193,6 +194,7 @@ impl MemoryNetwork {
     fn deliver(&self, from: MemberId, message: Message) -> bool {
         self.longest_append.fetch_max(message.entries.len(), Ordering::SeqCst);
         self.appends.fetch_add(usize::from(!message.entries.is_empty()), Ordering::SeqCst);
+        self.heartbeats.fetch_add(usize::from(message.msg_type() == MessageType::MsgHeartbeat), Ordering::Relaxed);
         if self.lost_type.lock().take_if(|kind| *kind == message.msg_type()).is_some() {
             return true;
         }

@@ -81,6 +81,7 @@ fn hold_all(catalogue: &mut Catalogue, listed: &Listed) -> Vec<String> {
             values: ValueLayout::Fixed { bytes: 8 },
             value_type: None,
             hashed: false,
+            is_for_list: false,
             manifest: None,
             parts: Vec::new(),
         };

@@ -6,6 +6,7 @@ use std::{
     ops::RangeInclusive,
     path::{Path, PathBuf},
     thread,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
@@ -14,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     StorageError, Store, StoredState, applied,
-    content::{SECRET, chunk, chunk_key, entry, state_after_shred, state_with_secret, uid},
+    content::{SECRET, chunk, chunk_at, chunk_key, entry, state_after_shred, state_with_secret, uid},
     open, records,
 };
 use crate::{
@@ -342,7 +343,26 @@ fn a_damaged_block_is_found_although_it_is_cached_and_stops_no_write() {
         assert!(store.damage().unwrap().to_string().contains("checksum"));
         store.stage_chunks(&[(chunk_key(1), Bytes::from_static(b"newer"))]).unwrap();
     }
-    assert!(store.database_status().iter().all(|family| family.background_errors == 0));
+    assert_eq!(store.background_errors(), 0);
+}
+
+#[test]
+fn a_flush_that_fails_in_the_background_is_counted_and_fails_later_writes() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = stored(directory.path());
+    // No further table can be created.
+    for number in 0..1_000 {
+        fs::create_dir(directory.path().join(format!("db/{number:06}.sst"))).ok();
+    }
+    let large = Bytes::from(vec![7; 1 << 20]);
+    assert!((0..1_000).any(|sequence| store.stage_chunks(&[(chunk_at(1, sequence), large.clone())]).is_err()));
+    // The error is counted just after it has stopped the writes.
+    let begun = Instant::now();
+    while store.background_errors() == 0 {
+        assert!(begun.elapsed() < Duration::from_mins(1), "the error is never counted");
+        thread::yield_now();
+    }
+    store.database().wait_for_disk();
 }
 
 #[test]

@@ -74,7 +74,7 @@ fn number_after<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 /// The metric's name, its description, and its value.
 type Figure = (&'static str, &'static str, fn(&DatabaseStatus) -> u64);
 
-const GAUGES: [Figure; 7] = [
+const GAUGES: [Figure; 6] = [
     ("silhouette_rocksdb_memtable_bytes", "Memory used by writes that are not in a file yet", |family| {
         family.memtable_bytes
     }),
@@ -87,15 +87,13 @@ const GAUGES: [Figure; 7] = [
         family.pending_compaction_bytes
     }),
     ("silhouette_rocksdb_running_compactions", "Compactions in progress", |family| family.running_compactions),
-    ("silhouette_rocksdb_background_errors_seen", "Background errors since the database was opened", |family| {
-        family.background_errors
-    }),
 ];
 
 /// `RocksDB`'s figures for each column family.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DatabaseFigures {
     families: Vec<DatabaseStatus>,
+    background_errors: u64,
     stopped: bool,
     delayed_write_rate: u64,
 }
@@ -104,7 +102,12 @@ impl DatabaseFigures {
     /// Reads the figures of an open data directory.
     pub(crate) fn of(store: &Store) -> Self {
         let (stopped, delayed_write_rate) = store.database_stalls();
-        Self { families: store.database_status(), stopped, delayed_write_rate }
+        Self {
+            families: store.database_status(),
+            background_errors: store.background_errors(),
+            stopped,
+            delayed_write_rate,
+        }
     }
 
     pub(super) fn encode(&self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
@@ -112,6 +115,11 @@ impl DatabaseFigures {
             let series = self.families.iter().map(|family| ([("column_family", family.name)], figure(family)));
             out.gauges(name, help, series)?;
         }
+        out.gauge(
+            "silhouette_rocksdb_background_errors_seen",
+            "Background errors since the database was opened",
+            self.background_errors,
+        )?;
         out.gauge(
             "silhouette_rocksdb_write_stopped",
             "Whether the database has stopped writes until compaction catches up",

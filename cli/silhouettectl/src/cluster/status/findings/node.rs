@@ -178,6 +178,12 @@ fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) 
              restore; to give them up, replace this member with a new, empty node",
             replacement(),
         ),
+        "disk" if check.reason == Some(CheckReason::GivenUp) => (
+            "it serves nothing, so that clients cannot take the old cluster for the recovered one",
+            "empty its data directory, and add it to the recovered cluster; to read writes that the survivor had missed, first \
+             recover a separate cluster from this node alone",
+            status(),
+        ),
         "disk" if check.reason == Some(CheckReason::CopyOfRunningMember) => (
             "it serves nothing, so that it cannot disturb the cluster of its original",
             "to make a separate cluster of it, keep one copy, empty the others, and recover; otherwise stop it and delete the copy",

@@ -397,6 +397,7 @@ fn a_disk_that_has_lost_synced_writes_is_to_be_replaced() {
 fn advice_follows_the_reason_of_a_check_and_not_its_message() {
     for (name, reason, advice) in [
         ("disk", Some(CheckReason::AheadOfLeader), "to keep those writes"),
+        ("disk", Some(CheckReason::GivenUp), "add it to the recovered cluster"),
         ("disk", Some(CheckReason::CopyOfRunningMember), "keep one copy"),
         ("disk", Some(CheckReason::DirectoryMoved), "put the original back"),
         ("disk", Some(CheckReason::TooManyOpenFiles), "ulimit"),

@@ -84,14 +84,14 @@ async fn the_suggested_bound_is_the_largest_power_of_two_that_is_admitted() -> R
     // A raised limit does not apply to a round without a bound.
     control.run(&["cluster", "limits", "max_pairs=4000000"]).await?.succeeded()?;
     let message = follow_advice(&client, "raised", &default).await?;
-    ensure!(message.contains("for 1048576 pairs"), "{message}");
+    ensure!(message.contains("grow to 1048576 pairs"), "{message}");
     let message = follow_advice(&client, "bounded", &default.clone().max_pairs(4_000_000)).await?;
     ensure!(message.contains("for 4000000 pairs") && message.contains(" GiB of memory"), "{message}");
 
     control.run(&["cluster", "limits", "max_pairs=131072"]).await?.succeeded()?;
     client.start_round("first", &default.clone().max_pairs(131_072)).await?;
     let message = follow_advice(&client, "lowered", &default).await?;
-    ensure!(message.contains("for 131072 pairs") && message.contains("delete rounds"), "{message}");
+    ensure!(message.contains("grow to 131072 pairs") && message.contains("delete rounds"), "{message}");
     cluster.passed();
     Ok(())
 }

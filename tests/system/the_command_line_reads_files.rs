@@ -83,7 +83,7 @@ async fn a_key_or_value_that_is_too_long_is_reported_with_its_line() -> Result<(
     control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
     let publish = ["round", "publish", "r1", "--worker", "w0", "--from", "-"];
     let lines = (1..=20_000).map(|vertex| format!("vertex-{vertex}\t7\n")).collect::<Vec<_>>().concat();
-    let long_value = lines.replace("vertex-17123\t", &format!("vertex-17123\t{}", "0123456789".repeat(7)));
+    let long_value = lines.replace("vertex-17123\t", &format!("vertex-17123\t{}", "0123456789".repeat(103)));
     let long_key = lines.replace("vertex-17123\t", &format!("{}\t", "vertex-17123".repeat(100)));
     for dry in [&["--dry-run"][..], &[]] {
         for (input, message) in [(&long_value, "line 17123: the value of"), (&long_key, "line 17123: the key of")] {

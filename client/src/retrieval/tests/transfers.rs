@@ -9,13 +9,16 @@ use tokio::{
 
 use super::{
     node::MESSAGE_BYTES,
-    open_round,
     scenario::{
         Endpoints::{Balancer, One, Three, TwoUrls, Url},
         Scenario, check, seconds, series, try_check,
     },
 };
-use crate::{Method, Mode, Reason, Series, simulation::Outage};
+use crate::{
+    Method, Mode, Reason, Series,
+    retrieval::{Retrieval, plan},
+    simulation::Outage,
+};
 
 const SHORT_DEADLINE: Duration = Duration::from_millis(300);
 
@@ -136,12 +139,18 @@ async fn query(series: &Series, checks: u32) {
     }
 }
 
+/// The number of checks whose queries add up to the bytes of a download.
+fn checks_of_a_download(scenario: &Scenario) -> u32 {
+    let starts = |earlier: &u32| plan(&scenario.shape, None, (*earlier).into(), 0, Mode::Auto) != Retrieval::Queries;
+    (1..100_000).find(starts).expect("a download is cheaper")
+}
+
 #[tokio::test(start_paused = true)]
 async fn lookups_go_on_querying_while_an_automatic_download_runs() {
     let scenario = Scenario::start();
     let reader = series(scenario.client(One), Mode::Auto);
     scenario.nodes[0].hold(Some("DownloadEncoding"));
-    query(&reader, open_round().1 - 1).await;
+    query(&reader, checks_of_a_download(&scenario) - 1).await;
     assert_eq!(scenario.count("DownloadEncoding"), [0, 0, 0]);
     query(&reader, 5).await;
     scenario.nodes[0].hold(None);
@@ -152,7 +161,8 @@ async fn lookups_go_on_querying_while_an_automatic_download_runs() {
 
 #[tokio::test(start_paused = true)]
 async fn no_automatic_download_starts_that_would_not_fit_the_cache() {
-    let (scenario, checks) = (Scenario::start(), 2 * open_round().1);
+    let scenario = Scenario::start();
+    let checks = 2 * checks_of_a_download(&scenario);
     let reader = series(scenario.client(One).cache_bytes(scenario.shape.encoding_bytes() - 1), Mode::Auto);
     query(&reader, checks).await;
     // Each check asks for the list and sends a query, and the first also fetches the hint.

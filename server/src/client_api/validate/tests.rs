@@ -6,7 +6,9 @@ use silhouette_proto::v1::{self, round_spec};
 use super::*;
 use crate::{
     error::{Reason, RoundName},
-    state::{AbsentKeys, Downloads, ExpectedWorkers, LATEST_VERSION, Limits, OnDeadline, RoundSpec, ValueType},
+    state::{
+        AbsentKeys, Choices, Downloads, ExpectedWorkers, LATEST_VERSION, Limits, OnDeadline, RoundSpec, ValueType,
+    },
 };
 
 fn bad_fields<T: std::fmt::Debug>(result: Result<T, ApiError>) -> Vec<&'static str> {
@@ -28,7 +30,8 @@ fn start(id: &str, spec: v1::RoundSpec) -> Result<StartRequest, ApiError> {
 fn a_spec_needs_only_its_workers() {
     let limits = Limits::default();
     let started = start("r1", of_workers(3)).expect("all else has defaults");
-    assert_eq!(started.spec, RoundSpec::new(ExpectedWorkers::Count(3), &limits));
+    let choices = Some(Choices { length: true, hint: true });
+    assert_eq!(started.spec, RoundSpec { choices, ..RoundSpec::new(ExpectedWorkers::Count(3), &limits) });
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::{
         validate::StartRequest,
     },
     ids::{ClusterId, InstanceId, MemberId, Term, UploadId},
-    state::{Command, ExpectedWorkers, Limits, MemberRecord, MemberState, OnConflict, RoundSpec},
+    state::{Choices, Command, ExpectedWorkers, Limits, MemberRecord, MemberState, OnConflict, RoundSpec},
     storage::Identity,
 };
 
@@ -31,7 +31,9 @@ fn a_spec_reads_back_as_it_was_given() {
     for given in [given, count, first, last, hashed] {
         let request =
             v1::StartRoundRequest { round_id: "r".to_owned(), spec: Some(spec(&given)), ..Default::default() };
-        assert_eq!(StartRequest::read(&request, &limits).expect("it is valid").spec, given);
+        let read = StartRequest::read(&request, &limits).expect("it is valid").spec;
+        // A written spec states everything, so it leaves the nodes no choice.
+        assert_eq!(read, RoundSpec { choices: Some(Choices::default()), ..given });
     }
 }
 

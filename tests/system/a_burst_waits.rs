@@ -171,7 +171,11 @@ async fn a_refusal_takes_no_log_entry_and_the_command_line_says_why_it_waits() -
     // `Control::run` would leave out the notice.
     let mut late = cluster.control().spawn(&["round", "start", "late", "--workers", "1"])?;
     let mut printed = BufReader::new(late.stderr.take().context("its standard error is a pipe")?).lines();
-    let notice = printed.next_line().await?.context("it has printed nothing")?;
+    let mut notice = printed.next_line().await?.context("it has printed nothing")?;
+    // The node answers only after some seconds in line.
+    if notice.ends_with("no answer so far") {
+        notice = printed.next_line().await?.context("it has given no reason")?;
+    }
     ensure!(notice.starts_with("still waiting for ") && notice.contains("rounds"), "{notice}");
     cluster.client()?.delete_round(moving).await?;
     ensure!(late.wait().await?.success(), "{:?}", printed.next_line().await);

@@ -126,11 +126,11 @@ impl Conversion {
     }
 }
 
-/// Kills a node at its first sync, at the second of its next start, and so on until it has converted its files.
-async fn killed_again_and_again(archive: &str) -> Result<Opened> {
-    let countdown = SyncCountdown::new()?;
-    let (mut conversion, mut syncs) = (Conversion::of(archive, Configuration::short_times(), &countdown).await?, 0);
-    while conversion.kill_after(&countdown, syncs, Stage::Files).await? {
+/// Kills a node at its first sync, at the second of its next start, and so on until it has converted its files. The countdown
+/// must outlive the node.
+async fn killed_again_and_again(archive: &str, countdown: &SyncCountdown) -> Result<Opened> {
+    let (mut conversion, mut syncs) = (Conversion::of(archive, Configuration::short_times(), countdown).await?, 0);
+    while conversion.kill_after(countdown, syncs, Stage::Files).await? {
         syncs += 1;
     }
     ensure!(syncs > 0, "no sync was counted");
@@ -140,13 +140,15 @@ async fn killed_again_and_again(archive: &str) -> Result<Opened> {
 #[tokio::test(flavor = "multi_thread")]
 async fn format_1_loses_nothing_if_its_conversion_is_killed_again_and_again() -> Result<()> {
     needs!(UNPACKER, Need::Linux, Need::Program("cc"));
-    format_1_continues(killed_again_and_again("format-1.tar.xz").await?).await
+    let countdown = SyncCountdown::new()?;
+    format_1_continues(killed_again_and_again("format-1.tar.xz", &countdown).await?).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn format_3_loses_nothing_if_its_conversion_is_killed_again_and_again() -> Result<()> {
     needs!(UNPACKER, Need::Linux, Need::Program("cc"));
-    format_3_continues(killed_again_and_again("format-3.tar.xz").await?).await
+    let countdown = SyncCountdown::new()?;
+    format_3_continues(killed_again_and_again("format-3.tar.xz", &countdown).await?).await
 }
 
 /// These run in a network of their own, so that they do not keep the archives' ports from other tests for minutes.

@@ -178,7 +178,7 @@ reasons! {
         Draining = "DRAINING", Unavailable;
         /// The node has not opened its data directory yet.
         Starting = "STARTING", Unavailable;
-        /// The node has stopped serving because its disk is full, read-only or broken.
+        /// The node has stopped serving because its disk is full, read-only or broken, or its data must not be served.
         StorageFailed = "STORAGE_FAILED", Unavailable;
         /// The disks of most voters are nearly full; the cluster accepts no more rounds or pairs until rounds are
         /// deleted.

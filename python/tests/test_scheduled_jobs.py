@@ -67,7 +67,7 @@ def test_a_notice_does_not_replace_a_list(client: Client) -> None:
     hashed, unhashed = client.series("notice-hashed"), client.series("notice")
     hashed.publish_hashed(NAMES, keys="text")
     unhashed.publish_keys(NAMES)
-    with pytest.raises(ListTooShortError, match="--min-keys 1 .*\nIn Python, options are keyword arguments"):
+    with pytest.raises(ListTooShortError, match=r"--min-keys 1 .*\nIn Python, options are keyword arguments"):
         hashed.publish_hashed(NOTICE, keys="text")
     with pytest.raises(ListTooShortError, match="--min-keys 1"):
         unhashed.publish_keys(NOTICE, downloaded=True)

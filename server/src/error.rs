@@ -43,6 +43,12 @@ pub enum ApiError {
     /// No round of this series is Ready.
     #[error("no list of series {series} is served here; check its name, and that it has been published")]
     SeriesNotFound { series: RoundId },
+    /// A node's web address has no such list. The message does not say whether there is such a round.
+    #[error(
+        "round {round} not found; without credentials, a node serves only lists at its web address, so use its client \
+         address, or a mirror with --rounds"
+    )]
+    NotAList { round: RoundName },
     /// A mirror's catalogue has no such round. If its settings exclude the round, that says nothing about the cluster.
     #[error("round {round} not found among the Ready rounds that this mirror serves")]
     NotMirrored { round: RoundName, is_excluded: bool },
@@ -178,7 +184,7 @@ pub enum ApiError {
     Draining,
     /// The node's disk has failed.
     #[error(
-        "this node has stopped serving because its storage failed; use another one, and see silhouettectl cluster status"
+        "this node has stopped serving because of its disk or its data; use another one, and see silhouettectl cluster status"
     )]
     StorageFailed,
     /// The disks of most voters are nearly full.

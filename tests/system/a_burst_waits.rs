@@ -172,7 +172,7 @@ async fn a_refusal_takes_no_log_entry_and_the_command_line_says_why_it_waits() -
     let mut late = cluster.control().spawn(&["round", "start", "late", "--workers", "1"])?;
     let mut printed = BufReader::new(late.stderr.take().context("its standard error is a pipe")?).lines();
     let mut notice = printed.next_line().await?.context("it has printed nothing")?;
-    // The node answers only after some seconds in line.
+    // A slow machine may take long to deliver the reason.
     if notice.ends_with("no answer so far") {
         notice = printed.next_line().await?.context("it has given no reason")?;
     }

@@ -13,20 +13,14 @@ use silhouette_harness::{
 use silhouette_proto::v1::CheckReason;
 use silhouette_tests::system::recovery::{lose_other_disks, recover, until_without_leader};
 
-/// Recovers a node that has no leader, and declares the two other members lost.
-async fn recover_alone(cluster: &Cluster, survivor: usize) -> Result<()> {
-    let (wire, control) =
-        (cluster.node(survivor).wire()?, Control::new(vec![cluster.endpoints().swap_remove(survivor)]));
-    let own = wire.identity().await?.member_id;
-    let lost: Vec<_> = (1..=3).filter(|id| *id != own).map(|id| id.to_string()).collect();
-    control.run(&["cluster", "recover", "--yes", "--lost", &lost.join(",")]).await?.succeeded()
-}
-
 /// Stops nodes 1 and 2, and recovers node 0 without them.
 async fn give_up_the_others(cluster: &mut Cluster) -> Result<()> {
     [1, 2].into_iter().try_for_each(|index| cluster.node_mut(index).kill())?;
     until_without_leader(cluster, 0).await?;
-    recover_alone(cluster, 0).await
+    let own = cluster.node(0).wire()?.identity().await?.member_id;
+    let lost: Vec<_> = (1..=3).filter(|id| *id != own).map(|id| id.to_string()).collect();
+    let survivor = Control::new(vec![cluster.endpoints().swap_remove(0)]);
+    survivor.run(&["cluster", "recover", "--yes", "--lost", &lost.join(",")]).await?.succeeded()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -50,7 +44,8 @@ async fn a_majority_that_returns_serves_nothing_and_one_of_its_disks_can_still_b
     }
     cluster.node_mut(2).kill()?;
     cluster.node_mut(0).start().await?;
-    recover_alone(&cluster, 1).await?;
+    let given_up = Control::new(vec![cluster.endpoints().swap_remove(1)]);
+    given_up.run(&["cluster", "recover", "--yes"]).await?.succeeded()?;
     check_answers(&cluster.client_of(1)?, uid, &pairs, Mode::Download).await?;
     cluster.node(0).ready().await?;
     cluster.passed();

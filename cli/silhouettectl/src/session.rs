@@ -18,8 +18,9 @@ use crate::{
 
 const GLOBAL: &str = "Global options";
 
-/// How long a call may go unanswered before the command says what it is waiting for.
-const LONG_WAIT: Duration = Duration::from_secs(2);
+/// How long a call may go unanswered before the command says what it is waiting for. A node keeps a start in line for three
+/// seconds before it gives the reason, and must not look dead meanwhile.
+const LONG_WAIT: Duration = Duration::from_secs(4);
 
 /// Global flags. Each can also be set by an environment variable. The flag takes precedence, and an empty variable
 /// counts as not set.

@@ -23,7 +23,7 @@ pub struct Recovery {
     pub survivor: Address,
     /// Its identity, with the id of its present cluster.
     pub identity: Identity,
-    /// Whether it is a copy of a member that runs elsewhere. The original cluster is not touched.
+    /// Whether it is a copy of a member that runs elsewhere, or an earlier recovery has given it up. The running cluster is not touched.
     pub is_copy: bool,
     /// Whether it is already the only voter, as after an interrupted recovery. Then only the empty nodes have to be added.
     pub is_resumed: bool,
@@ -53,8 +53,7 @@ pub(super) async fn plan(cluster: &Cluster, lost: &[String]) -> Result<Recovery,
     }
     let Survivor { node, is_resumed, given_up } = survivor::choose(&nodes, silent, lost)?;
     let (identity, is_copy) = (node.status.identity.clone(), node.is_copy());
-    // Neither is meant to take the place of the cluster that the other members have.
-    if !is_copy && !node.is_given_up() {
+    if !is_copy {
         check_gone(cluster, &given_up).await?;
     }
     let is_lost = |round: &&Round| {

@@ -195,7 +195,7 @@ impl Caller {
             RoundName::Uid(uid) => state.live_round(*uid).is_some_and(Round::is_for_list),
         };
         match name {
-            _ if self.sees_only_lists && !is_for_list() => Err(ApiError::RoundNotFound { round: name.clone() }),
+            _ if self.sees_only_lists && !is_for_list() => Err(ApiError::NotAList { round: name.clone() }),
             RoundName::Id(id) => self.check_round_id(id),
             RoundName::Uid(uid) if state.round(*uid).is_some_and(|round| !self.may_see(round.id())) => {
                 Err(ApiError::RoundNotFound { round: name.clone() })

@@ -168,7 +168,7 @@ impl RaftThread {
         // Their callers learn that this member has stopped.
         self.replica.held_back = HeldBack::default();
         if let StopReason::Failed(fault) = end {
-            tracing::error!(%fault, "storage failed; this member stops serving");
+            tracing::error!(%fault, "this member stops serving");
             self.refuse_everything(fault, inputs);
         }
         self.shared.clock.stop();

@@ -11,6 +11,7 @@ impl ApiError {
             Self::Passing(refusal) => refusal.reason(),
             Self::Rejected(rejection) => of_rejection(rejection),
             Self::RoundNotFound { .. }
+            | Self::NotAList { .. }
             | Self::SeriesNotFound { .. }
             | Self::NotMirrored { .. }
             | Self::SeriesNotMirrored { .. } => Reason::RoundNotFound,

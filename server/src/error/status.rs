@@ -35,18 +35,15 @@ impl ApiError {
     pub fn metadata(&self) -> Metadata {
         match self {
             Self::Rejected(rejection) => of_rejection(rejection),
-            Self::RoundNotFound { round: RoundName::Id(id) }
-            | Self::OnlyAtNodes { id }
+            Self::RoundNotFound { round } | Self::NotAList { round } => of_round(round),
+            Self::OnlyAtNodes { id }
             | Self::EncodingMismatch { id }
             | Self::RoundPlain { id }
             | Self::InLine { id }
             | Self::HashedNotAccepted { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
-            Self::RoundNotFound { round: RoundName::Uid(uid) } => vec![("roundUid", uid.to_string())],
             Self::SeriesNotFound { series } => vec![("series", series.to_string())],
-            Self::NotMirrored { round, is_excluded } => {
-                [Self::RoundNotFound { round: round.clone() }.metadata(), at_mirror(*is_excluded)].concat()
-            }
+            Self::NotMirrored { round, is_excluded } => [of_round(round), at_mirror(*is_excluded)].concat(),
             Self::SeriesNotMirrored { series, is_excluded } => {
                 [vec![("series", series.to_string())], at_mirror(*is_excluded)].concat()
             }
@@ -78,7 +75,6 @@ impl ApiError {
                 vec![("confIndex", index.to_string())]
             }
             Self::Unreadable { .. } => vec![("fields", String::new())],
-            Self::GivenUp => Vec::new(),
             Self::SeriesHasList { series, .. } => vec![("series", series.clone()), ("hashed", false.to_string())],
             Self::LimitReached { limit, allowed } => {
                 vec![("limit", allowed.to_string()), ("setting", limit.setting().to_owned())]
@@ -117,6 +113,7 @@ impl ApiError {
             | Self::Forbidden { .. }
             | Self::Draining
             | Self::StorageFailed
+            | Self::GivenUp
             | Self::Starting
             | Self::Uninitialised => Vec::new(),
             Self::Removed { member }
@@ -155,6 +152,13 @@ impl ApiError {
             Self::Rejected(Rejection::InvalidRequest { violations }) => violations,
             _ => &[],
         }
+    }
+}
+
+fn of_round(round: &RoundName) -> Metadata {
+    match round {
+        RoundName::Id(id) => vec![("roundId", id.to_string())],
+        RoundName::Uid(uid) => vec![("roundUid", uid.to_string())],
     }
 }
 

@@ -77,7 +77,7 @@ impl Recover {
 fn summary(Recovery { survivor, identity, rounds, added, is_resumed, is_copy, .. }: &Recovery) -> String {
     let role = match (is_resumed, is_copy) {
         (true, _) => "is already the only voter",
-        (false, true) => "is a copy, and founds a cluster apart from its original",
+        (false, true) => "is a copy or was given up, and founds a cluster apart from the running one",
         (false, false) => "is the survivor",
     };
     let added = if added.is_empty() { "none".to_owned() } else { join(added) };

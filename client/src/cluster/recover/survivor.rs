@@ -37,18 +37,15 @@ impl Node {
         self.status.checks.iter().find(|check| check.name == "disk" && !check.ok)
     }
 
+    /// Whether its cluster continues elsewhere, with its original or after a recovery.
     pub(super) fn is_copy(&self) -> bool {
-        self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::CopyOfRunningMember))
-    }
-
-    pub(super) fn is_given_up(&self) -> bool {
-        self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::GivenUp))
+        let reason = self.fault().and_then(|fault| fault.reason);
+        matches!(reason, Some(CheckReason::CopyOfRunningMember | CheckReason::GivenUp))
     }
 
     /// Whether it has stopped for good, although its data is sound.
     fn has_left(&self) -> bool {
-        let reason = self.fault().and_then(|fault| fault.reason);
-        matches!(reason, Some(CheckReason::AheadOfLeader | CheckReason::GivenUp | CheckReason::CopyOfRunningMember))
+        self.is_copy() || self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::AheadOfLeader))
     }
 
     /// What to add to a refusal if the node has stopped without a typed reason, and another release might give one.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use silhouette_proto::MINIMUM_VERSION;
+use silhouette_proto::{MINIMUM_VERSION, RECOVERED_CLUSTER_PREFIX};
 
 use super::{Evidence, Finding, Severity, list};
 use crate::cluster::{
@@ -172,12 +172,16 @@ fn several_clusters(evidence: &Evidence<'_>) -> Option<Finding> {
     let known = evidence.configuration.and_then(|known| clusters.get(known.cluster_id.as_str()));
     let endpoints = known.or_else(|| clusters.values().next())?.join(",");
     let named = clusters.iter().map(|(id, nodes)| format!("{id} ({})", nodes.join(", ")));
+    let mut advice = "pass endpoints of only one cluster".to_owned();
+    if clusters.keys().any(|id| id.starts_with(RECOVERED_CLUSTER_PREFIX)) {
+        advice.push_str("; if a recovery has given one up, stop its nodes, and empty their data directories before you use them again");
+    }
     (clusters.len() > 1).then(|| Finding {
         severity: Severity::Error,
         object: name(evidence),
         seen: format!("the nodes that answer belong to {} clusters: {}", clusters.len(), list(named)),
         matters: "a command may reach either of them",
-        advice: "pass endpoints of only one cluster".to_owned(),
+        advice,
         command: format!("silhouettectl cluster status --endpoints {endpoints}"),
         needs_leader: false,
     })
@@ -220,7 +224,8 @@ fn no_quorum(evidence: &Evidence<'_>) -> Option<Finding> {
 /// Members whose addresses have changed, so that they and the others cannot find each other.
 fn moved(evidence: &Evidence<'_>) -> Option<Finding> {
     let moved: Vec<_> = evidence.answers().filter(|(_, answer)| evidence.has_moved(answer)).collect();
-    if moved.is_empty() || !evidence.has_quorum() {
+    // The other cluster may have been recovered from this one, which must then not continue.
+    if moved.is_empty() || !evidence.has_quorum() || several_clusters(evidence).is_some() {
         return None;
     }
     let numbers = list(moved.iter().filter_map(|(_, answer)| answer.member_id).collect::<BTreeSet<_>>());

@@ -182,7 +182,7 @@ fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) 
             "it serves nothing, so that clients cannot take the old cluster for the recovered one",
             "empty its data directory, and add it to the recovered cluster; to read writes that the survivor had missed, first \
              recover a separate cluster from this node alone",
-            status(),
+            without_leader(&format!("silhouettectl cluster recover --dry-run --endpoints {}", node.endpoint)),
         ),
         "disk" if check.reason == Some(CheckReason::CopyOfRunningMember) => (
             "it serves nothing, so that it cannot disturb the cluster of its original",

@@ -293,6 +293,14 @@ fn members_that_all_moved_are_advised_to_reconnect() {
 }
 
 #[test]
+fn old_members_are_not_advised_to_reconnect_beside_a_recovered_cluster() {
+    let successor = with(3, |answer| answer.cluster_id = Some("recovered-1".to_owned()));
+    let found = findings_of(&[moved(1), moved(2), successor]);
+    assert!(found[0].advice.contains("if a recovery has given one up"), "{found:?}");
+    assert!(found.iter().all(|finding| !finding.command.contains("reconnect")), "{found:?}");
+}
+
+#[test]
 fn a_partly_created_cluster_is_reported_with_the_command_that_resumes_it() {
     let mut forming = ConfigurationDocument { formed: false, ..configuration() };
     forming.members[1].state = "learner".to_owned();

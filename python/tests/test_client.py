@@ -321,7 +321,7 @@ def test_values_may_be_long_only_if_their_length_is_left_out(client: Client) -> 
     assert client.get(client.wait(round), "k", bytes) == b"v" * 1024
     with pytest.raises(RefusedError) as refused:
         client.publish(client.start_round("length-stated", stated), "w0", {"k": b"v" * 65})
-    assert refused.value.reason == "VALUE_LENGTH"
+    assert refused.value.reason == "VALUE_TOO_LONG"
 
 
 def test_a_long_wait_and_its_timeout_name_the_missing_workers(client: Client, caplog: pytest.LogCaptureFixture) -> None:

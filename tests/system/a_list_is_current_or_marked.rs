@@ -15,7 +15,10 @@ use silhouette_harness::{
     waiting::{TIME_LIMIT, eventually},
     wire::refused,
 };
-use silhouette_proto::v1::{GetShapeRequest, get_shape_request::Round};
+use silhouette_proto::{
+    SERIES_WORKER,
+    v1::{GetShapeRequest, get_shape_request::Round},
+};
 use silhouette_tests::system::forgery::{Forgery, Proxies};
 use tokio::time::timeout;
 
@@ -101,7 +104,7 @@ async fn after_one_wrong_description_the_next_lookup_is_right() -> Result<()> {
     let client = cluster.client()?;
     let uid = client.series("daily").publish(list(1)).await?.round.uid;
     let other = client.series("other").publish(list(7)).await?.round.uid;
-    client.start_round("daily/2", &RoundSpec::for_workers(1)).await?;
+    client.start_round("daily/2", &RoundSpec::for_named_workers([SERIES_WORKER])).await?;
     let behind_liar = async |forgery| {
         let proxies = Proxies::start(&cluster.endpoints(), forgery).await?;
         anyhow::Ok((Client::builder().endpoints(proxies.endpoints()).discover_members(false).build()?, proxies))

@@ -76,7 +76,7 @@ async fn round_wait_names_the_missing_workers_while_it_waits_and_when_it_times_o
     let mut waiting = control.spawn(&["round", "wait", "named"])?;
     let mut counting = control.spawn(&["round", "wait", "counted"])?;
     for (id, uid, missing) in
-        [("named", named, "north, west;"), ("counted", counted, "2 of 3 workers, as only south came;")]
+        [("named", named, "north, west ("), ("counted", counted, "2 of 3 workers, as only south came (")]
     {
         client.publish(uid, "south", [("b", "2")]).await?;
         let outcome = control.run(&["round", "wait", id, "--timeout", "2s"]).await?;

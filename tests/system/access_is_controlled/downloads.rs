@@ -7,11 +7,13 @@ use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
-    rounds::published,
     waiting::eventually,
     wire::{Wire, refused},
 };
-use silhouette_proto::v1::{self, get_shape_request::Round};
+use silhouette_proto::{
+    SERIES_WORKER,
+    v1::{self, get_shape_request::Round},
+};
 
 use super::anonymous;
 
@@ -63,8 +65,10 @@ async fn whoever_may_query_a_series_with_public_downloads_may_download_it() -> R
 #[tokio::test(flavor = "multi_thread")]
 async fn public_downloads_open_no_other_round_and_none_that_is_plain_or_forbids_them() -> Result<()> {
     let (cluster, certificates) = with_public_downloads().await?;
-    published(&cluster, "open/2", &RoundSpec::for_workers(1).forbid_downloads(), 1).await?;
-    published(&cluster, "open/3", &RoundSpec::for_workers(1).plain(), 2).await?;
+    let (client, list) = (cluster.client()?, RoundSpec::for_named_workers([SERIES_WORKER]));
+    for (id, spec) in [("open/2", list.clone().forbid_downloads()), ("open/3", list.plain())] {
+        client.wait(client.start_and_publish(id, &spec, SERIES_WORKER, [("a.test", "1")]).await?.round).await?;
+    }
     let (node, mut stranger) = (cluster.node(0).wire()?, anonymous(&cluster, &certificates, 0)?);
     for (id, reason) in [
         ("queried/1", "FORBIDDEN"),

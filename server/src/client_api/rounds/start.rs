@@ -193,7 +193,6 @@ impl Starts {
                 Err(Rejection::RoundSpecDiffers { id, fields }.into())
             };
         }
-        check_replaces_no_list(state, caller, &id, &spec)?;
         let check = |spec: &RoundSpec| {
             // Nothing is reserved for further parts, so the log does not need them.
             if request.further_parts > 0 {
@@ -210,6 +209,7 @@ impl Starts {
             }
             (checked, _) => checked?,
         }
+        check_replaces_no_list(state, caller, &id, &spec)?;
         check_ended_rounds(state, now)?;
         self.check_turn(&claim_to_start(caller, &id))?;
         if spec.starts_small() {

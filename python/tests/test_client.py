@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import silhouette_graph
@@ -130,6 +131,40 @@ def test_arrays_go_in_and_out(client: Client, dtype: str) -> None:
     assert found.dtype == dtype
     assert found.mask.tolist() == [[False, False], [True, False]]
     assert found.compressed().tolist() == values[[0, 999, 500]].tolist()
+
+
+def test_keys_in_a_list_stay_whole(client: Client) -> None:
+    round, keys = client.start_round("whole-keys", RoundSpec(workers=1, value_type=int)), [b"a\0", b"a", b"b\0\0"]
+    with pytest.raises(TypeError, match="not float"):
+        client.publish_array(round, "w0", ["a", np.nan], [1, 2])  # type: ignore[arg-type]
+    client.publish_array(round, "w0", keys, [1, 2, 3])
+    assert client.get_many(client.wait(round), [*keys, b"b"]) == [1, 2, 3, None]
+    assert client.get_array(round, keys).tolist() == [1, 2, 3]
+
+
+def test_masked_elements_are_not_published(client: Client) -> None:
+    round = client.start_round("masked", RoundSpec(workers=1, value_type=float))
+    client.publish(round, "w0", zip("abc", np.ma.array([1.5, 2.5, 3.5], mask=[False, True, False]), strict=True))
+    assert client.get_many(client.wait(round), ["a", "b", "c"]) == [1.5, None, 3.5]
+
+
+def test_an_int_is_not_rounded_to_a_float(client: Client) -> None:
+    round = client.start_round("inexact", RoundSpec(workers=1, value_type=float))
+    for number in (2**53 + 1, np.int64(2**53 + 1)):
+        with pytest.raises(ValueError, match="too many digits"):
+            client.publish(round, "w0", {"a": number}, value_type=float)
+        with pytest.raises(ValueError, match="too many digits"):
+            client.publish_array(round, "w0", ["a", "b"], [number, 0.5])  # type: ignore[arg-type]
+    client.publish_array(round, "w0", ["a", "b"], [2**53, 0.5])
+    assert client.get_many(client.wait(round), ["a", "b"]) == [2.0**53, 0.5]
+
+
+def test_a_data_frame_is_not_taken_for_keys(client: Client) -> None:
+    round, table = publish_alone(client, "frame", {"name": "a column"}), pd.DataFrame({"name": ["a"]})
+    with pytest.raises(TypeError, match="not a table"):
+        client.get_many(round, table, str)
+    with pytest.raises(TypeError, match="not a table"):
+        client.get_array(round, table, int)
 
 
 def test_a_round_that_records_its_type_gives_values_back_in_it(client: Client) -> None:

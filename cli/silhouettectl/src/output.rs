@@ -2,10 +2,13 @@
 //!
 //! Servers choose much of the text, so control characters are escaped here: in cells, fields, names and documents.
 
-use std::fmt::{Display, Write as _};
+use std::{
+    fmt::{Display, Write as _},
+    iter::repeat_n,
+};
 
 use clap::Args;
-use comfy_table::{ColumnConstraint, ContentArrangement, Width, presets};
+use console::measure_text_width;
 use serde::Serialize;
 use silhouette_text::{is_display_control, printable_json};
 
@@ -34,6 +37,11 @@ pub(crate) trait View: Serialize {
 
     /// Names of the objects, such as `round/r1`; `None` if the result has no named objects.
     fn names(&self) -> Option<Vec<String>>;
+
+    /// Whether it contains a user's JSON text, which only JSON's notation keeps as it was written.
+    fn has_json_text(&self) -> bool {
+        false
+    }
 }
 
 impl Format {
@@ -48,6 +56,7 @@ impl Format {
             Self::Table => view.table(false),
             Self::Wide => view.table(true),
             Self::Json => json(view)?,
+            Self::Yaml if view.has_json_text() => json(view)?,
             Self::Yaml => yaml(view)?,
             Self::Name => {
                 let names = view
@@ -73,10 +82,11 @@ pub(crate) fn json(document: &impl Serialize) -> Result<String, Failure> {
     Ok(printable_json(&serde_json::to_string_pretty(document).map_err(not_serialised)?) + "\n")
 }
 
-/// A document as YAML. The YAML library does not escape bidirectional controls, so a document that has one is written in
-/// JSON's notation, which is valid YAML too.
+/// A document as YAML. Unlike `serde_yaml`, this library quotes the strings that readers of YAML 1.1 would take for something else,
+/// such as `NO` and `12:30:45`. It does not escape bidirectional controls, so a document that has one is written in JSON's notation,
+/// which is valid YAML too.
 pub(crate) fn yaml(document: &impl Serialize) -> Result<String, Failure> {
-    let text = serde_yaml::to_string(document).map_err(not_serialised)?;
+    let text = serde_saphyr::to_string(document).map_err(not_serialised)?;
     if text.contains(|character| character > ' ' && is_display_control(character)) { json(document) } else { Ok(text) }
 }
 
@@ -87,7 +97,9 @@ fn not_serialised(error: impl Display) -> Failure {
 /// Shown in cells that have no value.
 const NONE: &str = "<none>";
 /// Blanks between columns.
-const GAP: u16 = 3;
+const GAP: usize = 3;
+/// A wider cell shifts the rest of its own row, instead of padding all others.
+const MAX_ALIGNED_WIDTH: usize = 128;
 
 /// A value, or `<none>`.
 pub(crate) fn or_none(value: Option<impl ToString>) -> String {
@@ -99,7 +111,7 @@ pub(crate) fn or_none(value: Option<impl ToString>) -> String {
 pub(crate) struct Table {
     rows: Vec<Vec<String>>,
     titled: bool,
-    widths: Vec<u16>,
+    widths: Vec<usize>,
 }
 
 impl Table {
@@ -123,7 +135,7 @@ impl Table {
 
     /// Sets minimum widths, starting with the first column.
     #[must_use]
-    pub(crate) fn at_least(mut self, widths: &[u16]) -> Self {
+    pub(crate) fn at_least(mut self, widths: &[usize]) -> Self {
         self.widths = widths.to_vec();
         self
     }
@@ -140,17 +152,27 @@ impl Table {
 
     /// The complete table, as complete lines.
     pub(crate) fn render(&self) -> String {
-        let mut table = comfy_table::Table::new();
-        // Output to a pipe must not depend on the width of a terminal.
-        table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
-        table.add_rows(if self.titled { &self.rows } else { self.rows.get(1..).unwrap_or_default() });
-        for (index, column) in table.column_iter_mut().enumerate() {
-            column.set_padding((0, GAP));
-            if let Some(&width) = self.widths.get(index) {
-                column.set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(width + GAP)));
+        let rows = &self.rows[usize::from(!self.titled)..];
+        let mut widths = self.widths.clone();
+        widths.resize(self.rows[0].len(), 0);
+        for row in rows {
+            for (width, cell) in widths.iter_mut().zip(row) {
+                let needed = measure_text_width(cell);
+                if needed <= MAX_ALIGNED_WIDTH {
+                    *width = needed.max(*width);
+                }
             }
         }
-        table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
+        let mut text = String::new();
+        for row in rows {
+            let mut line = String::new();
+            for (width, cell) in widths.iter().zip(row) {
+                line.push_str(cell);
+                line.extend(repeat_n(' ', width.saturating_sub(measure_text_width(cell)) + GAP));
+            }
+            text.extend([line.trim_end(), "\n"]);
+        }
+        text
     }
 }
 
@@ -298,6 +320,22 @@ levels/17   Open     5s
 r2          <none>   10d
 ";
         assert_eq!(table.render(), expected);
+    }
+
+    #[test]
+    fn one_long_cell_pads_no_other_row() {
+        let (mut table, long) = (Table::new(["KEY"], None, "VALUE"), "k".repeat(1_000));
+        table.row([long.as_str()], None, "1");
+        table.row(["日本"], None, "2");
+        assert_eq!(table.render(), format!("KEY    VALUE\n{long}   1\n日本   2\n"));
+    }
+
+    #[test]
+    fn yaml_quotes_text_that_a_reader_would_take_for_another_type() {
+        for round_id in ["NO", "on", "12:30:45", "2027-01-04", "1_000", "~"] {
+            let document = Format::Yaml.render(&Example { round_id }).expect("renders");
+            assert_eq!(document, format!("roundId: \"{round_id}\"\n"));
+        }
     }
 
     #[test]

@@ -35,6 +35,9 @@ pub(crate) enum ValueError {
     /// The text is a number with a decimal comma or thousands separators.
     #[error("the value is not a valid {0}; use a decimal point and no thousands separators")]
     WithComma(&'static str),
+    /// The text is a number that would be stored as another one.
+    #[error("the number is too large for f64, or has too many digits; use another --value-type")]
+    Inexact,
     /// The text is not base64.
     #[error("the value is not valid base64 with padding")]
     NotBase64,
@@ -58,13 +61,14 @@ pub(crate) enum ValueError {
 }
 
 /// A value in the form in which it is shown.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 #[serde(untagged)]
 pub(crate) enum DisplayValue {
     Text(Text),
     /// A number that JSON can represent.
     Number(Number),
-    Json(Value),
+    /// A document as it was written, but on one line. Parsing it would round its numbers.
+    Json(Box<RawValue>),
 }
 
 /// `--value-type` contradicts the type that the round records.
@@ -106,8 +110,12 @@ impl Notation for ValueType {
         match self {
             Self::Text => Ok(text.to_vec()),
             Self::F64 | Self::I64 | Self::U64 => {
-                let number = str::from_utf8(text).ok().and_then(|text| self.parse_number(text));
-                number.map(Vec::from).ok_or(ValueError::NotANumber(self.name()))
+                let text = str::from_utf8(text).unwrap_or_default();
+                match self.parse_number(text) {
+                    Some(number) => Ok(number.into()),
+                    None if self == Self::F64 && text.parse::<f64>().is_ok() => Err(ValueError::Inexact),
+                    None => Err(ValueError::NotANumber(self.name())),
+                }
             }
             Self::Json => match serde_json::from_slice::<serde::de::IgnoredAny>(text) {
                 Ok(_) => Ok(text.to_vec()),
@@ -152,8 +160,11 @@ impl Notation for ValueType {
             Self::I64 => DisplayValue::Number(i64::from_le_bytes(eight().map_err(length)?).into()),
             Self::U64 => DisplayValue::Number(u64::from_le_bytes(eight().map_err(length)?).into()),
             Self::Json => {
-                let document = serde_json::from_slice(&bytes);
-                DisplayValue::Json(document.map_err(|error| ValueError::NotJson(offset(&bytes, &error)))?)
+                let not_json = |error| ValueError::NotJson(offset(&bytes, &error));
+                let document: &RawValue = serde_json::from_slice(&bytes).map_err(not_json)?;
+                // In valid JSON, these occur only as white space.
+                let line = document.get().replace(['\n', '\r', '\t'], " ");
+                DisplayValue::Json(RawValue::from_string(line).map_err(not_json)?)
             }
             _ => DisplayValue::Text(Text::Bytes { base64: STANDARD.encode(bytes) }),
         })
@@ -166,8 +177,12 @@ impl DisplayValue {
         match self {
             Self::Text(text) => text.printable(),
             Self::Number(number) => number.to_string(),
-            Self::Json(document) => printable(&document.to_string()),
+            Self::Json(document) => printable(document.get()),
         }
+    }
+
+    pub(crate) const fn is_json(&self) -> bool {
+        matches!(self, Self::Json(_))
     }
 }
 
@@ -229,10 +244,31 @@ mod tests {
             (ValueType::I64, "-9223372036854775808", "-9223372036854775808"),
             (ValueType::U64, "18446744073709551615", "18446744073709551615"),
             (ValueType::Bytes, "/wA=", "{\"base64\":\"/wA=\"}"),
-            (ValueType::Json, "{\"b\": [1, null]}", "{\"b\":[1,null]}"),
+            (ValueType::F64, "9007199254740992", "9007199254740992.0"),
+            (ValueType::F64, "6.022e23", "6.022e+23"),
+            (ValueType::Json, "{\"b\":\n[1.10, null], \"a\": 1}\n", "{\"b\": [1.10, null], \"a\": 1}"),
         ];
         for (kind, typed, document) in all {
             assert_eq!(displayed(kind, &kind.parse(typed.as_bytes()).expect(typed)), document, "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_document_that_can_be_published_is_shown_as_it_was_written() {
+        let nested = "[".repeat(200) + &"]".repeat(200);
+        for document in ["0.9999999999999999", "123456789012345678901234", "1e999", r#""\ud83d""#, &nested] {
+            let published = ValueType::Json.parse(document.as_bytes()).expect(document);
+            assert_eq!(displayed(ValueType::Json, &published), document);
+        }
+    }
+
+    #[test]
+    fn a_float_is_refused_if_it_overflows_or_its_digits_would_change() {
+        for text in ["1e400", "-1e400", "9007199254740993", "-009007199254740993"] {
+            assert_eq!(ValueType::F64.parse(text.as_bytes()), Err(ValueError::Inexact), "{text}");
+        }
+        for text in ["000", "+007", "9223372036854775808", "100000000000000000000000", "0.1", "infinity"] {
+            assert!(ValueType::F64.parse(text.as_bytes()).is_ok(), "{text}");
         }
     }
 
@@ -267,7 +303,7 @@ mod tests {
     fn a_number_of_the_wrong_length_is_refused() {
         for kind in [ValueType::F64, ValueType::I64, ValueType::U64] {
             for found in [0, 7, 9] {
-                assert_eq!(kind.show(vec![0; found]), Err(ValueError::Length { name: kind.name(), found }));
+                assert_eq!(kind.show(vec![0; found]).err(), Some(ValueError::Length { name: kind.name(), found }));
             }
         }
         let error = ValueType::F64.show(vec![0; 5]).expect_err("it is too short");

@@ -62,6 +62,6 @@ mod tests {
     #[test]
     fn a_value_of_the_wrong_type_is_shown_as_bytes() {
         assert_eq!(json!(show(vec![255], ValueType::U64)), json!({ "base64": "/w==" }));
-        assert_eq!(show(Vec::new(), ValueType::U64), None);
+        assert!(show(Vec::new(), ValueType::U64).is_none());
     }
 }

@@ -117,15 +117,29 @@ impl ValueType {
         matches!(self, Self::I64 | Self::U64 | Self::F64)
     }
 
-    /// The bytes of a number of this type; `None` if the text is not one.
+    /// The bytes of a number of this type; `None` if the text is not one, overflows, or is a whole number in plain digits that
+    /// would be rounded.
     pub fn parse_number(self, text: &str) -> Option<[u8; 8]> {
         match self {
             Self::I64 => text.parse().map(i64::to_le_bytes).ok(),
             Self::U64 => text.parse().map(u64::to_le_bytes).ok(),
-            Self::F64 => text.parse().map(f64::to_le_bytes).ok(),
+            Self::F64 => text.parse().ok().filter(|number| is_faithful(*number, text)).map(f64::to_le_bytes),
             Self::Bytes | Self::Text | Self::Json => None,
         }
     }
+}
+
+/// Fractions are expected to be rounded, but plain digits may be an id.
+fn is_faithful(number: f64, text: &str) -> bool {
+    let digits = text.trim_start_matches(['+', '-', '0']);
+    if number.is_infinite() {
+        return !digits.contains(|character: char| character.is_ascii_digit());
+    }
+    let is_short = digits.len() <= f64::DIGITS as usize;
+    let is_plain = || digits.bytes().all(|byte| byte.is_ascii_digit());
+    is_short
+        || !is_plain()
+        || [number.abs().to_string(), format!("{:.0}", number.abs())].iter().any(|shown| shown == digits)
 }
 
 /// Length of a value of a numeric type.

@@ -65,7 +65,14 @@ fn encode(kind: ValueType, object: &Bound<'_, PyAny>) -> PyResult<Vec<u8>> {
         ValueType::Text | ValueType::Json => Ok(object.extract::<String>()?.into_bytes()),
         ValueType::I64 => Ok(object.extract::<i64>()?.to_le_bytes().to_vec()),
         ValueType::U64 => Ok(object.extract::<u64>()?.to_le_bytes().to_vec()),
-        ValueType::F64 => Ok(object.extract::<f64>()?.to_le_bytes().to_vec()),
+        ValueType::F64 => {
+            let number = object.extract::<f64>()?;
+            // Python compares an integer with a float exactly.
+            if object.is_instance_of::<PyInt>() && object.ne(number)? {
+                return Err(PyValueError::new_err("an int has too many digits to be stored as a float"));
+            }
+            Ok(number.to_le_bytes().to_vec())
+        }
         _ => Ok(object.cast::<PyBytes>()?.as_bytes().to_vec()),
     }
 }
@@ -115,16 +122,20 @@ impl Pairs {
     }
 }
 
-/// The bytes of all pairs. Without a type, each value has the type of its object, and all must have the same.
+/// The bytes of all pairs that are not masked. Without a type, each value has the type of its object, and all must have the same.
 pub(crate) fn encode_pairs(pairs: &Bound<'_, PyAny>, given: Option<ValueType>) -> PyResult<Pairs> {
     let mut first = given;
     let mut encoded = Vec::with_capacity(pairs.len().unwrap_or_default());
+    let masked = pairs.py().import("numpy.ma")?.getattr("masked")?;
     for (position, pair) in pairs.try_iter()?.enumerate() {
         let encode = || {
             let (key, value): (Bound<'_, PyAny>, Bound<'_, PyAny>) = pair?.extract()?;
-            Ok((encode_key(key)?, encode_value(value, given, &mut first)?))
+            if key.is(&masked) || value.is(&masked) {
+                return Ok(None);
+            }
+            Ok(Some((encode_key(key)?, encode_value(value, given, &mut first)?)))
         };
-        encoded.push(encode().map_err(|error| with_note(pairs.py(), error, &format!("at position {position}")))?);
+        encoded.extend(encode().map_err(|error| with_note(pairs.py(), error, &format!("at position {position}")))?);
     }
     Ok(Pairs(encoded, first))
 }
@@ -135,10 +146,10 @@ pub(crate) fn encode_value(
     given: Option<ValueType>,
     first: &mut Option<ValueType>,
 ) -> PyResult<Vec<u8>> {
+    let value = plain(value)?;
     if let Some(kind) = given {
         return encode(kind, &value);
     }
-    let value = plain(value)?;
     let kind = type_of(&value)?;
     if *first.get_or_insert(kind) != kind {
         return Err(PyTypeError::new_err("the values have different types; convert them, or give value_type"));

@@ -77,6 +77,7 @@ class Connection:
         mode: Mode,
         progress: Progress | None,
     ) -> Found:
+        _values.refuse_table(keys)
         return self._native.get_many(round, keys, (_values.value_type(value_type), None), exactly, mode, progress)
 
     def _get_array(
@@ -89,7 +90,9 @@ class Connection:
         progress: Progress | None,
     ) -> Found:
         wanted = None if dtype is None else _values.number_type(np.dtype(dtype))
-        return self._native.get_many(round, np.ravel(keys).tolist(), (wanted, "f64"), exactly, mode, progress)
+        _values.refuse_table(keys)
+        listed = _values.unchanged(keys).ravel().tolist()
+        return self._native.get_many(round, listed, (wanted, "f64"), exactly, mode, progress)
 
 
 def _connect_again(kind: type[Connection], endpoints: list[str], options: ConnectionOptions) -> Connection:

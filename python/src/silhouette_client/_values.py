@@ -93,16 +93,22 @@ def refuse_table(keys: object) -> None:
         raise TypeError('keys are a single column, not a table; pass one of its columns, such as table["domain"]')
 
 
+def unchanged(given: npt.ArrayLike) -> Array:
+    """Returns an array with the very same elements. numpy would give a list a common type, and so change some."""
+    return np.ma.asarray(
+        given if np.ma.isMaskedArray(given) else np.asarray(given, None if hasattr(given, "dtype") else object)
+    )
+
+
 def columns(keys: npt.ArrayLike, values: npt.ArrayLike) -> tuple[Iterable[tuple[Key, Value]], TypeName]:
     """Returns the pairs of two arrays without those that are masked, and the type of their values."""
-    if np.shape(keys) != np.shape(values):
-        raise ValueError(f"keys have shape {np.shape(keys)}, but values {np.shape(values)}")
-    masked_keys, masked_values = (
-        np.ma.asarray(each if np.ma.isMaskedArray(each) else np.asarray(each)) for each in (keys, values)
-    )
+    refuse_table(keys)
+    masked_keys, masked_values = unchanged(keys), unchanged(values)
+    if masked_keys.shape != masked_values.shape:
+        raise ValueError(f"keys have shape {masked_keys.shape}, but values {masked_values.shape}")
     present = ~(np.ma.getmaskarray(masked_keys) | np.ma.getmaskarray(masked_values))
     found = zip(masked_keys.data[present].tolist(), masked_values.data[present].tolist(), strict=True)
-    return found, number_type(masked_values.dtype)
+    return found, number_type(np.asarray(values).dtype)
 
 
 def masked(found: tuple[list[Any], TypeName | None], keys: npt.ArrayLike, dtype: npt.DTypeLike | None) -> Array:

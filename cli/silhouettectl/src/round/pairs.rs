@@ -2,7 +2,6 @@
 
 use clap::Args;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use silhouette_text::printable_json;
 
 use super::get::Entries;
@@ -60,11 +59,7 @@ impl Pairs {
 
 /// A pair as a line of JSON.
 fn line(key: &[u8], value: &[u8], kind: ValueType) -> Result<String, ValueError> {
-    let value = match serde_json::from_slice::<&RawValue>(value) {
-        // A document is kept as it was written, since parsing it would round long numbers.
-        Ok(document) if kind == ValueType::Json => document.get().replace(['\n', '\r', '\t'], " "),
-        _ => json(&kind.show(value.to_vec())?),
-    };
+    let value = json(&kind.show(value.to_vec())?);
     Ok(printable_json(&format!("{{\"key\":{},\"value\":{value}}}", json(&Text::from(key.to_vec())))) + "\n")
 }
 

@@ -19,7 +19,7 @@ use crate::{
 const REDRAW: Duration = Duration::from_secs(1);
 
 /// Minimum column widths. The table is printed line by line, so its columns cannot adapt to later rows.
-const WIDTHS: [u16; 4] = [16, 7, 7, 8];
+const WIDTHS: [usize; 4] = [16, 7, 7, 8];
 
 /// The command's arguments.
 #[derive(Debug, Args)]

@@ -180,4 +180,10 @@ impl View for Answer<Row> {
     fn names(&self) -> Option<Vec<String>> {
         None
     }
+
+    fn has_json_text(&self) -> bool {
+        self.results
+            .iter()
+            .any(|row| matches!(&row.result, KeyResult::Listed { value: Some(value), .. } if value.is_json()))
+    }
 }

@@ -105,6 +105,10 @@ impl View for Entries {
     fn names(&self) -> Option<Vec<String>> {
         None
     }
+
+    fn has_json_text(&self) -> bool {
+        self.entries.iter().filter_map(|entry| entry.value.as_ref()).any(DisplayValue::is_json)
+    }
 }
 
 #[cfg(test)]
@@ -147,6 +151,17 @@ mod tests {
         let message = failure.sentence().expect("it says so");
         assert_eq!(message, "key 3: the value has 1 bytes, but f64 needs 8; see --value-type");
         assert_eq!(failure.exit(), Exit::Refused);
+    }
+
+    #[test]
+    fn a_json_value_keeps_its_digits_in_every_format() {
+        let document = "[0.9999999999999999, 123456789012345678901234]";
+        let entries =
+            Entries::new(vec![b"a".into()], vec![Some(document.into())], ValueType::Json, false).expect("JSON");
+        for format in [Format::Table, Format::Json, Format::Yaml] {
+            let rendered = format.render(&entries).expect("renders");
+            assert!(rendered.contains(&format!(" {document}\n")), "{rendered}");
+        }
     }
 
     #[test]

@@ -237,7 +237,9 @@ async fn the_advice_for_three_moved_volumes_keeps_a_round_that_one_of_them_lacks
     copy.apply_with_tls(&[]).await?;
     let stalled = copy.until_reported("Stalled", "CopiedVolumes", "cluster reconnect`").await?;
     within(TIME_LIMIT, "all pods run", async || copy.follow_advice(&stalled, &[]).await).await?;
-    check_rounds(&copy, &[&earlier, &newest]).await?;
+    // The last copy may be ahead of the others, and then stops. So the cluster need not become Ready.
+    until_held(&copy, "demo-0", &earlier).await?;
+    until_held(&copy, "demo-0", &newest).await?;
     copy.passed().await?;
     original.passed().await
 }

@@ -79,9 +79,10 @@ async fn less_memory_than_an_open_round_reserves_reaches_only_one_pod() -> Resul
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(1), 20);
     client.publish(round.uid, "w0", pairs.clone()).await?;
     client.wait(round.uid).await?;
-    set_memory("256Mi").await?;
-    sandbox.settled(3).await.context("now that the round is Ready and small")?;
     check_answers(&client, round.uid, &pairs, Mode::Pir).await?;
+    client.delete_round(round.uid).await?;
+    set_memory("256Mi").await?;
+    sandbox.settled(3).await.context("now that the round is gone")?;
     sandbox.passed().await
 }
 

@@ -80,7 +80,7 @@ async fn less_memory_than_an_open_round_reserves_reaches_only_one_pod() -> Resul
     client.publish(round.uid, "w0", pairs.clone()).await?;
     client.wait(round.uid).await?;
     check_answers(&client, round.uid, &pairs, Mode::Pir).await?;
-    client.delete_round(round.uid).await?;
+    sandbox.plugin(&["ctl", NAME, "round", "delete", "large", "--yes"]).await?;
     set_memory("256Mi").await?;
     sandbox.settled(3).await.context("now that the round is gone")?;
     sandbox.passed().await

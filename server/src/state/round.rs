@@ -112,7 +112,7 @@ pub struct RoundRecord {
     /// The round that has this one among its `parts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part_of: Option<RoundUid>,
-    /// Whether it has [started small](super::growth), and has not grown.
+    /// Whether it has started small, and has not grown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_small: bool,
 }

@@ -166,7 +166,7 @@ pub struct RoundSpec {
     pub starter_grants: Vec<Grant>,
 }
 
-/// What the nodes [choose](super::layout) for a round, because its request has left it out.
+/// What the nodes choose for a round, because its request has left it out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Choices {
     /// The length of the rows.

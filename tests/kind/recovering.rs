@@ -223,6 +223,37 @@ async fn a_restore_of_two_snapshots_keeps_the_volume_with_the_newest_round() -> 
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
+async fn volumes_that_return_after_a_recovery_form_no_second_cluster() -> Result<()> {
+    let sandbox = Sandbox::new().await?;
+    sandbox.apply_with_tls(&[]).await?;
+    sandbox.settled(3).await?;
+    let earlier = publish(&sandbox, "earlier").await?;
+    until_held(&sandbox, "demo-1", &earlier).await?;
+    let lost = ["demo-0", "demo-2"];
+    let snapshots = [sandbox.snapshot_disk(lost[0]).await?, sandbox.snapshot_disk(lost[1]).await?];
+    let recover = async || {
+        let stalled = sandbox.until_reported("Stalled", "QuorumLost", "kubectl silhouette recover demo").await?;
+        recover_as_advised(&sandbox, &stalled).await
+    };
+    lose_two_volumes(&sandbox).await?;
+    recover().await?;
+    let later = publish(&sandbox, "later").await?;
+    until_held(&sandbox, "demo-1", &later).await?;
+
+    sandbox.hibernate().await?;
+    for (pod, snapshot) in lost.into_iter().zip(&snapshots) {
+        sandbox.restore_snapshot(pod, snapshot).await?;
+    }
+    sandbox.plugin(&["wake", NAME]).await?;
+    sandbox.until_reported("Stalled", "ClusterIdConflict", "a recovery gave its member up").await?;
+    empty_volumes(&sandbox, lost).await?;
+    recover().await?;
+    check_rounds(&sandbox, &[&earlier, &later]).await?;
+    sandbox.passed().await
+}
+
+#[tokio::test]
+#[ignore = "minutes: make soak-kubernetes"]
 async fn the_advice_for_three_moved_volumes_keeps_a_round_that_one_of_them_lacks() -> Result<()> {
     let (original, copy) = original_and_empty_copy().await?;
     let earlier = publish(&original, "earlier").await?;

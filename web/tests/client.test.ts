@@ -82,9 +82,10 @@ test("the hint is fetched once for each list", async () => {
 
 test("a lookup is padded to the expected lookups of its round, up to 64", async () => {
   const bytesSent = async (name: string, lookups: string): Promise<number> => {
-    await node.control(["round", "start", `${name}/1`, "--workers=1", "--max-pairs=1", "--expected-lookups", lookups]);
-    await node.control(["round", "publish", `${name}/1`, "--worker", "w", "--from", "-"], "key\tvalue\n");
-    await node.control(["round", "wait", `${name}/1`]);
+    const id = `${name}/1`;
+    await node.control(["round", "start", id, "--workers=publisher", "--max-pairs=1", "--expected-lookups", lookups]);
+    await node.control(["round", "publish", id, "--worker", "publisher", "--from", "-"], "key\tvalue\n");
+    await node.control(["round", "wait", id]);
     const lookup = await (await open(name)).lookUp("key");
     assert.deepEqual(lookup.value, new TextEncoder().encode("value"));
     return lookup.bytesSent;

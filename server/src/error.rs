@@ -43,6 +43,9 @@ pub enum ApiError {
     /// No round of this series is Ready.
     #[error("no list of series {series} is served here; check its name, and that it has been published")]
     SeriesNotFound { series: RoundId },
+    /// A caller without credentials has named a series that is not public, or does not exist.
+    #[error("no such list is served to the public; check its name ({why})")]
+    NotPublic { series: RoundId, why: String },
     /// A node's web address has no such list. The message does not say whether there is such a round.
     #[error(
         "round {round} not found; without credentials, a node serves only lists at its web address, so use its client \

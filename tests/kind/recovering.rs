@@ -15,6 +15,11 @@ use silhouette_tests::{
     kubernetes::TIME_LIMIT,
 };
 
+async fn client_of_pod(sandbox: &Sandbox, account: &str, pod: &str) -> Result<Client> {
+    let endpoint = format!("{pod}.{NAME}-headless.{}.svc:7601", sandbox.name());
+    Ok(sandbox.client_as(account).await?.endpoint(endpoint).discover_members(false).build()?)
+}
+
 /// Adds a mirror of a list, its publisher, and two workers outside Kubernetes.
 async fn add_callers(sandbox: &Sandbox) -> Result<[Client; 3]> {
     let worker =
@@ -24,10 +29,13 @@ async fn add_callers(sandbox: &Sandbox) -> Result<[Client; 3]> {
     let patch = json!({ "spec": { "access": [worker("w0"), worker("w1"), publisher], "mirrors": mirrors } });
     sandbox.kubectl(&["patch", "slc/demo", "--type=merge", "--patch", &patch.to_string()]).await?;
     sandbox.settled(3).await?;
+    // Each node gets the new rules in its own time.
+    for pod in ["demo-0", "demo-1", "demo-2"] {
+        let client = client_of_pod(sandbox, "publisher", pod).await?;
+        within(TIME_LIMIT, "the node has the new rules", async || Ok(client.list_rounds().await?)).await?;
+    }
     let client = async |account| {
-        let client = sandbox.client_as(account).await?.endpoints(sandbox.services()).timeout(TIME_LIMIT).build()?;
-        within(TIME_LIMIT, "the nodes have the new rules", async || Ok(client.list_rounds().await?)).await?;
-        anyhow::Ok(client)
+        anyhow::Ok(sandbox.client_as(account).await?.endpoints(sandbox.services()).timeout(TIME_LIMIT).build()?)
     };
     Ok([client("w0").await?, client("w1").await?, client("publisher").await?])
 }
@@ -79,8 +87,7 @@ async fn check_rounds(sandbox: &Sandbox, rounds: &[&(RoundUid, Pairs)]) -> Resul
 
 /// Waits until the node of a pod has a round.
 async fn until_held(sandbox: &Sandbox, pod: &str, (uid, pairs): &(RoundUid, Pairs)) -> Result<()> {
-    let endpoint = format!("{pod}.{NAME}-headless.{}.svc:7601", sandbox.name());
-    let client = sandbox.client_as("w0").await?.endpoint(endpoint).discover_members(false).build()?;
+    let client = client_of_pod(sandbox, "w0", pod).await?;
     within(TIME_LIMIT, "the node has the round", async || check_answers(&client, *uid, pairs, Mode::Pir).await).await
 }
 

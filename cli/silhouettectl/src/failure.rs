@@ -209,6 +209,10 @@ fn advice(error: &Error) -> Option<&'static str> {
         Reason::TimedOut => "to wait longer, raise --timeout",
         Reason::NotLeader => "see silhouettectl cluster status",
         Reason::Inconsistent => "try another server, or see silhouettectl cluster status",
+        // Only the refusal of a visitor names a series, whose name is probably mistyped.
+        Reason::Forbidden if matches!(error, Error::Refused(refusal) if refusal.metadata("series").is_some()) => {
+            return None;
+        }
         Reason::Unauthenticated | Reason::Forbidden => "see --token-file, --cert and --key",
         Reason::Removed if matches!(error, Error::Refused(_)) => "see silhouettectl cluster members",
         Reason::ClusterForming | Reason::MemberNotFound | Reason::WrongMember | Reason::WrongInstance => {

@@ -213,9 +213,9 @@ impl Caller {
     pub(crate) fn check_series(&self, series: &RoundId) -> Result<(), ApiError> {
         match self.check_example(&format!("{series}/1"), format_args!("series {series}")) {
             // A visitor is far more likely to have mistyped the name than to have forgotten a token.
-            Err(ApiError::Forbidden { why }) if self.is_anonymous => Err(ApiError::Forbidden {
-                why: format!("no such list is served to the public; check its name ({why})"),
-            }),
+            Err(ApiError::Forbidden { why }) if self.is_anonymous => {
+                Err(ApiError::NotPublic { series: series.clone(), why })
+            }
             outcome => outcome,
         }
     }

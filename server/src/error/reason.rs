@@ -38,7 +38,7 @@ impl ApiError {
             Self::Unauthenticated { .. } | Self::Revoked { .. } | Self::TokenKeyUnknown { .. } => {
                 Reason::Unauthenticated
             }
-            Self::Forbidden { .. } => Reason::Forbidden,
+            Self::Forbidden { .. } | Self::NotPublic { .. } => Reason::Forbidden,
             Self::Draining => Reason::Draining,
             Self::Starting => Reason::Starting,
             Self::StorageFailed => Reason::StorageFailed,

@@ -42,7 +42,7 @@ impl ApiError {
             | Self::InLine { id }
             | Self::HashedNotAccepted { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
-            Self::SeriesNotFound { series } => vec![("series", series.to_string())],
+            Self::SeriesNotFound { series } | Self::NotPublic { series, .. } => vec![("series", series.to_string())],
             Self::NotMirrored { round, is_excluded } => [of_round(round), at_mirror(*is_excluded)].concat(),
             Self::SeriesNotMirrored { series, is_excluded } => {
                 [vec![("series", series.to_string())], at_mirror(*is_excluded)].concat()

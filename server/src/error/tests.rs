@@ -65,6 +65,7 @@ fn samples() -> Vec<ApiError> {
         ApiError::Unauthenticated { why: "the token expired".to_owned() },
         ApiError::Forbidden { why: "worker w0 may publish as w0, not as w1".to_owned() },
         ApiError::RoundNotFound { round: RoundName::Id(id()) },
+        ApiError::NotPublic { series: id(), why: "it is private".to_owned() },
         ApiError::NotAList { round: RoundName::Id(id()) },
         ApiError::RoundNotReady { id: id(), phase },
         ApiError::RoundFailed { id: id(), why: "its deadline passed".to_owned() },

@@ -8,9 +8,7 @@
 
 mod adblock;
 mod advice;
-mod column_advice;
 mod column_choice;
-mod columns;
 mod dialect;
 mod dns;
 mod document;
@@ -20,25 +18,23 @@ mod finding;
 mod form;
 mod json;
 mod key;
-mod key_column;
+mod key_file;
 mod line;
-mod log_row;
 mod range_columns;
 mod reading;
-mod row;
 mod selection;
 mod table;
 
 use std::io::{self, Read};
 
 pub use advice::suggest_flags;
-pub use columns::{Column, Columns};
 pub use document::is_html;
 use entries::{Entries, ParseValue, Role};
 pub use error::FileError;
-pub use key_column::{KeyColumn, KeyFile, KeyLayout, read_key_column, read_keys, wrong_column_warning};
+pub use key_file::{KeyFile, KeyLayout, read_keys};
 pub use line::is_comment;
 use reading::read;
+pub use silhouette_table::Columns;
 pub use silhouette_text::ReadProgress;
 pub use table::is_title;
 

@@ -5,8 +5,6 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use crate::punycode;
-
 /// The longest name and the longest label in the DNS (RFC 1035), in bytes.
 pub(crate) const MAX_NAME_BYTES: usize = 253;
 pub(crate) const MAX_LABEL_BYTES: usize = 63;
@@ -120,7 +118,7 @@ fn begins_with_punctuation(typed: &str) -> bool {
 /// Whether the last label has punctuation or a symbol. No top-level domain does, so that came from the surrounding text.
 fn ends_with_punctuation(name: &str) -> bool {
     let last = name.rsplit('.').next().unwrap_or(name);
-    let encoded = last.strip_prefix("xn--").and_then(punycode::encoded_characters).unwrap_or_default();
+    let encoded = last.strip_prefix("xn--").and_then(idna::punycode::decode).unwrap_or_default();
     !is_label(last, false)
         || last.ends_with(['-', '_'])
         || encoded.into_iter().any(|character| is_punctuation(character) || is_symbol(character))

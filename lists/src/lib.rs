@@ -43,7 +43,6 @@ mod key;
 mod manifest;
 mod merkle;
 mod page;
-mod punycode;
 mod question;
 mod search;
 mod signature;
@@ -94,8 +93,8 @@ pub use draft::{PartDraft, Signing};
 pub use error::ListError;
 #[cfg(feature = "native")]
 pub use file::{
-    Column, Columns, FileError, KeyColumn, KeyFile, KeyLayout, ListFile, ReadProgress, is_comment, is_html, is_title,
-    read_file, read_file_with_progress, read_key_column, read_keys, suggest_flags, wrong_column_warning,
+    Columns, FileError, KeyFile, KeyLayout, ListFile, ReadProgress, is_comment, is_html, is_title, read_file,
+    read_file_with_progress, read_keys, suggest_flags,
 };
 #[cfg(feature = "native")]
 pub use filling::Buckets;

@@ -71,7 +71,7 @@ impl PlainPairs {
     }
 
     /// Each key with its value, in ascending order of the keys.
-    pub fn iter(&self) -> impl Iterator<Item = PairSlices<'_>> {
+    pub fn iter(&self) -> impl Iterator<Item = PairSlices<'_>> + Clone {
         self.places.iter().map(|[key, value]| (&self.bytes[key.clone()], &self.bytes[value.clone()]))
     }
 }

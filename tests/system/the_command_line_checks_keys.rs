@@ -82,14 +82,19 @@ async fn logs_and_tables_give_their_recorded_answers() -> Result<()> {
         arguments.extend(answer["column"].as_str().into_iter().flat_map(|column| ["--column", column]));
         let first = control.run(&arguments).await?;
         let is_expected = match text("expect") {
+            // Readers get no advice, and must choose the column themselves.
+            "advise" if is_checked => {
+                let column = answer["right_column"][0].to_string();
+                first.code != 0 && control.run(&[&arguments[..], &["--column", &column]].concat()).await?.code == 8
+            }
             "advise" => {
                 let (_, column) = first.stderr.trim_end().rsplit_once("--column ").context(name.to_owned())?;
                 let followed = control.run(&[&arguments[..], &["--column", column]].concat()).await?;
                 let is_right = all("right_column").any(|right| right.to_string().trim_matches('"') == column);
-                first.code == 2 && is_right && followed.code == if is_checked { 8 } else { 0 }
+                first.code == 2 && is_right && followed.code == 0
             }
             "not unlisted" => first.code == 2,
-            "unlisted" => first.code == 0,
+            "unlisted" => first.code == 2 && first.stderr.contains("has only hosts"),
             "listed" => first.code == 8,
             "read quietly" => first.code == 0 && !first.stderr.contains("warning"),
             _ => first.stderr.lines().any(|line| line.starts_with("warning") && line.contains(text("must_name"))),
@@ -108,32 +113,33 @@ async fn logs_and_tables_give_their_recorded_answers() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn logs_whose_urls_are_spread_over_columns_give_their_recorded_answers() -> Result<()> {
+async fn a_file_with_a_listed_key_never_passes() -> Result<()> {
     let (cluster, folder) = (Cluster::of(1, Configuration::short_times()).await?, tempfile::tempdir()?);
     let (control, key_file) = (cluster.control(), folder.path().join("list.key").display().to_string());
     let key = control.run(&["series", "keygen", &key_file]).await?.stdout;
-    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../lists/tests/samples-5");
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../lists/tests/samples-6");
     let from = |name: &str| format!("--from={}", samples.join(name).display());
-    let publish = ["series", "publish", "pages", "--keys=url", &from("pages.txt"), "--sign-with", &key_file];
-    control.run(&publish).await?.succeeded()?;
+    for (list, kind) in [("sites.txt", "domain"), ("pages.txt", "url"), ("phones.txt", "text")] {
+        let publish = ["series", "publish", list, "--keys", kind, &from(list), "--sign-with", &key_file];
+        control.run(&publish).await?.succeeded()?;
+    }
 
     let answers: Value = serde_json::from_slice(&fs::read(samples.join("ANSWERS.json"))?)?;
     for answer in answers["files"].as_array().context("there are no samples")? {
-        let file = from(answer["file"].as_str().unwrap_or_default());
-        let check = ["series", "check", "pages", "--public-key", key.trim_end(), &file, "-o", "json"];
-        let advice = control.run(&check).await?.stderr;
-        let (_, column) = advice.trim_end().rsplit_once("--column ").context(advice.clone())?;
-        let outcome = control.run(&[&check[..], &["--column", column]].concat()).await?;
-        let printed: Value = serde_json::from_str(&outcome.stdout).context(outcome.stderr)?;
-        let results = printed["results"].as_array().context("there are no results")?;
-        let notable = results.iter().filter(|row| row["verdict"] != "unlisted");
-        let notable: Vec<_> = notable.map(|row| json!([row["line"], row["verdict"]])).collect();
-        let expected = match answer["expect"].as_str() {
-            Some("listed") => vec![json!([answer["line"], "listed"])],
-            Some("not unlisted") => vec![json!([answer["line"], "invalid"])],
-            _ => Vec::new(),
+        let text = |field: &str| answer[field].as_str().unwrap_or_default();
+        let file = from(text("file"));
+        let mut check = vec!["series", "check", text("list"), "--public-key", key.trim_end(), &file, "-o", "json"];
+        check.extend(answer["column"].as_str().into_iter().flat_map(|column| ["--column", column]));
+        let outcome = control.run(&check).await?;
+        let printed: Value = serde_json::from_str(&outcome.stdout).unwrap_or_default();
+        let row = printed["results"].as_array().into_iter().flatten().find(|row| row["line"] == answer["line"]);
+        let verdict = row.and_then(|row| row["verdict"].as_str());
+        let is_expected = match text("expect") {
+            "listed" => outcome.code == 8 && verdict == Some("listed"),
+            "unlisted" => outcome.code == 0,
+            _ => [2, 8, 9].contains(&outcome.code) && verdict != Some("unlisted") && !outcome.stderr.contains("jq"),
         };
-        assert_eq!((results.len(), notable), (10, expected), "{file}");
+        ensure!(is_expected && !outcome.stderr.contains("warning"), "{file}: {outcome:?}");
     }
     cluster.passed();
     Ok(())

@@ -19,7 +19,7 @@ async fn round_trip(
     kind: &str,
     keys: &[&str],
 ) -> Result<serde_json::Value> {
-    control.run(&["round", "start", id, "--workers", "1"]).await?.succeeded()?;
+    control.run(&["round", "start", id, "--workers", "1", "--value-type", kind]).await?.succeeded()?;
     let publish = [&["round", "publish", id, "--worker", "w0", "--from", "-", "--value-type", kind], publish].concat();
     control.run_with_input(&publish, input).await?.succeeded()?;
     control.run(&["round", "wait", id]).await?.succeeded()?;
@@ -30,7 +30,7 @@ async fn round_trip(
 async fn each_type_and_format_comes_back_as_it_was_published() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let control = cluster.control();
-    control.run(&["round", "start", "floats", "--workers", "w0,w1"]).await?.succeeded()?;
+    control.run(&["round", "start", "floats", "--workers", "w0,w1", "--value-type", "f64"]).await?.succeeded()?;
     let publish = ["-o", "json", "round", "publish", "floats", "--worker", "w0", "--from", "-", "--value-type", "f64"];
     control.run_with_input(&publish, "a\t0.1\nb\t-inf\n").await?.succeeded()?;
     // The same pairs in other formats are the same publication.
@@ -79,9 +79,15 @@ async fn each_type_and_format_comes_back_as_it_was_published() -> Result<()> {
         "{none:?}"
     );
 
-    let wrong = control.run(&["round", "get", "documents", "b", "a", "--value-type", "f64"]).await?;
+    control.run(&["round", "start", "untyped", "--workers", "1"]).await?.succeeded()?;
+    let publish = ["round", "publish", "untyped", "--worker", "w0", "--from", "-"];
+    let refused = control.run_with_input(&[&publish[..], &["--value-type", "i64"]].concat(), "a\t3\n").await?;
+    ensure!(refused.code == 2 && refused.stderr.contains("start the round with --value-type i64"), "{refused:?}");
+    control.run_with_input(&publish, "a\t3\n").await?.succeeded()?;
+    control.run(&["round", "wait", "untyped"]).await?.succeeded()?;
+    let wrong = control.run(&["round", "get", "untyped", "b", "a", "--value-type", "f64"]).await?;
     ensure!(wrong.code == 1 && wrong.stdout.is_empty(), "{wrong:?}");
-    ensure!(wrong.stderr.contains("key 2: the value has 20 bytes, but f64 needs 8"), "{wrong:?}");
+    ensure!(wrong.stderr.contains("key 2: the value has 1 bytes, but f64 needs 8"), "{wrong:?}");
     cluster.passed();
     Ok(())
 }

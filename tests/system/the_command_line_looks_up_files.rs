@@ -1,4 +1,4 @@
-//! `series get --from` asks for the keys that a file means, or says that it may not.
+//! `series get --from` asks for the keys that a file means, or refuses it.
 
 use std::{fs, path::Path};
 
@@ -40,8 +40,7 @@ async fn every_sample_finds_its_own_entries_or_gets_a_message() -> Result<()> {
         let plain = control.run(&get).await?;
         let messages = plain.stderr.clone();
         if column.is_empty() {
-            let is_complete = plain.code == 0 && matches(plain)?.iter().all(Option::is_some);
-            ensure!(is_complete || messages.contains("warning: ") || messages.contains("error: "), "{name}");
+            ensure!(plain.code == USAGE || matches(plain)?.iter().all(Option::is_some), "{name}: {messages}");
         } else {
             ensure!(messages.contains("--column"), "{name}: {messages}");
             let found = matches(control.run(&[&get[..], &column].concat()).await?).context(name.to_owned())?;
@@ -63,7 +62,7 @@ async fn a_column_keeps_its_order_its_repeats_and_its_errors() -> Result<()> {
     let path = folder.path().join("visits.csv");
     fs::write(&path, VISITS)?;
     let unselected = control.run(&["series", "get", "sites", &format!("--from={}", path.display())]).await?;
-    ensure!(unselected.code == 0 && unselected.stderr.contains("use --column url"), "{}", unselected.stderr);
+    ensure!(unselected.code == USAGE && unselected.stderr.contains("looks like a table"), "{}", unselected.stderr);
 
     let get = ["-o", "json", "series", "get", "sites", "other.example", "--from=-", "--column=url"];
     let found = matches(control.run_with_input(&get, VISITS).await?)?;

@@ -55,7 +55,7 @@ async fn pairs_and_keys_are_read_from_files_of_a_spreadsheet() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn input_that_was_cut_off_is_noticed_before_it_is_published() -> Result<()> {
+async fn doubtful_input_is_refused_before_it_is_published() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let control = cluster.control();
     control.run(&["round", "start", "r1", "--workers", "1"]).await?.succeeded()?;
@@ -68,8 +68,25 @@ async fn input_that_was_cut_off_is_noticed_before_it_is_published() -> Result<()
     ensure!(cut.code == USAGE && cut.stderr.contains("has no line end, and may have been cut off"), "{cut:?}");
     assert_eq!(control.json(&["round", "describe", "r1"]).await?["workersPublished"], 0);
 
-    let tried = control.run_with_input(&[&publish[..], &["--dry-run"]].concat(), &whole[..36]).await?;
-    ensure!(tried.code == 0 && tried.stderr.contains("warning: standard input, line 3: the last line"), "{tried:?}");
+    for (input, advice) in [
+        (&whole[..36], "add a line end"),
+        ("", "--pairs 0 or --from /dev/null"),
+        ("\n", "--pairs 0 or --from /dev/null"),
+        ("name,count\nvertex-1,300\n", "--header to skip the line, or --no-header"),
+        ("vertex 3,5\n", "--format csv"),
+    ] {
+        let refused = control.run_with_input(&publish, input).await?;
+        ensure!(refused.code == USAGE && refused.stderr.contains(advice), "{input:?}: {refused:?}");
+    }
+    for (input, flag) in [
+        ("", "--pairs=0"),
+        ("name,count\nvertex-1,300\n", "--no-header"),
+        ("vertex 3,5\n", "--format=csv"),
+        ("{\"vertex-1\": \"300\"}", "--quiet"),
+    ] {
+        let tried = control.run_with_input(&[&publish[..], &["--dry-run", flag]].concat(), input).await?;
+        ensure!(tried.code == 0 && !tried.stderr.contains("warning"), "{input:?}: {tried:?}");
+    }
     let all = control.run_with_input(&[&publish[..], &["--pairs", "3"]].concat(), whole).await?;
     ensure!(all.code == 0 && all.stderr == "standard input: 3 pairs\n", "{all:?}");
     cluster.passed();

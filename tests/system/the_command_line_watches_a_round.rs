@@ -123,8 +123,11 @@ async fn a_round_that_was_sealed_early_says_who_contributed_even_after_a_restart
 
     cluster.node(0).wire()?.destroyed_by(&uid.to_string(), &live_members(&cluster).await?).await?;
     cluster.restart_all().await?;
-    let outcome = control.run(&["round", "wait", "early"]).await?;
-    ensure!(outcome.stderr.contains("early was sealed early, with 2 of 3 workers (north, south)"), "{outcome:?}");
+    let outcome = control.run(&["-q", "round", "wait", "early"]).await?;
+    ensure!(
+        outcome.stderr.contains("warning: early was sealed early, with 2 of 3 workers (north, south)"),
+        "{outcome:?}"
+    );
     cluster.passed();
     Ok(())
 }

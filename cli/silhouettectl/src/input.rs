@@ -4,21 +4,19 @@
 //! were skipped or corrected to read it.
 
 mod bare;
-mod columns;
-mod csv;
 mod download;
 mod error;
 mod format;
 mod items;
 mod jsonl;
-mod key_column;
 mod lines;
 mod parsing;
 mod problem;
 mod records;
-mod round_file;
 mod secret_url;
+mod series_keys;
 mod source;
+mod table;
 mod titles;
 mod tsv;
 mod unhashed;
@@ -28,11 +26,12 @@ mod whole;
 pub(crate) use download::{Body, Download};
 pub(crate) use error::InputError;
 pub(crate) use format::Layout;
-pub(crate) use parsing::{KeysToFind, Publication};
-pub(crate) use round_file::RoundFile;
+pub(crate) use parsing::{InputFile, KeysToFind, Publication};
 pub(crate) use secret_url::Secrets;
 pub(crate) use source::Source;
-pub(crate) use whole::{Capacity, Destination, read_small_file};
+#[cfg(test)]
+pub(crate) use whole::Content;
+pub(crate) use whole::{Capacity, EARLY_CHECK_BYTES, read_small_file};
 
 #[cfg(test)]
 mod tests;

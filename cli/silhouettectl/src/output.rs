@@ -10,7 +10,7 @@ use std::{
 use clap::Args;
 use console::measure_text_width;
 use serde::Serialize;
-use silhouette_text::{is_display_control, printable_json};
+use silhouette_text::{is_display_control, is_plain_ascii, printable_json};
 
 use crate::failure::Failure;
 pub(crate) use crate::text::{Text, age, printable};
@@ -70,7 +70,7 @@ impl Format {
     /// Renders one of a series of views: one line of JSON or one document of YAML.
     pub(crate) fn render_one_of_many(self, view: &impl View) -> Result<String, Failure> {
         match self {
-            Self::Json => Ok(printable_json(&serde_json::to_string(view).map_err(not_serialised)?) + "\n"),
+            Self::Json => Ok(printable_json(serde_json::to_string(view).map_err(not_serialised)?) + "\n"),
             Self::Yaml => Ok(format!("---\n{}", self.render(view)?)),
             Self::Table | Self::Wide | Self::Name => self.render(view),
         }
@@ -79,7 +79,7 @@ impl Format {
 
 /// A document as indented JSON, including the final line end.
 pub(crate) fn json(document: &impl Serialize) -> Result<String, Failure> {
-    Ok(printable_json(&serde_json::to_string_pretty(document).map_err(not_serialised)?) + "\n")
+    Ok(printable_json(serde_json::to_string_pretty(document).map_err(not_serialised)?) + "\n")
 }
 
 /// A document as YAML. Unlike `serde_yaml`, this library quotes the strings that readers of YAML 1.1 would take for something else,
@@ -95,11 +95,11 @@ fn not_serialised(error: impl Display) -> Failure {
 }
 
 /// Shown in cells that have no value.
-const NONE: &str = "<none>";
+pub(crate) const NONE: &str = "<none>";
 /// Blanks between columns.
 const GAP: usize = 3;
 /// A wider cell shifts the rest of its own row, instead of padding all others.
-const MAX_ALIGNED_WIDTH: usize = 128;
+const MAX_ALIGNED_WIDTH: u32 = 128;
 
 /// A value, or `<none>`.
 pub(crate) fn or_none(value: Option<impl ToString>) -> String {
@@ -109,20 +109,25 @@ pub(crate) fn or_none(value: Option<impl ToString>) -> String {
 /// A table under construction. Columns that only the wide format has come before the last column.
 #[derive(Debug)]
 pub(crate) struct Table {
-    rows: Vec<Vec<String>>,
+    /// The text of all cells, one after the other.
+    text: String,
+    /// The length of each cell in bytes, and its width on a terminal.
+    cells: Vec<(u32, u32)>,
+    columns: usize,
     titled: bool,
     widths: Vec<usize>,
 }
 
 impl Table {
     /// Creates a table with these titles.
-    pub(crate) fn new<T: ToString>(
+    pub(crate) fn new<T: Display>(
         titles: impl IntoIterator<Item = T>,
         wide: impl IntoIterator<Item = T>,
         last: T,
     ) -> Self {
-        let mut table = Self { rows: Vec::new(), titled: true, widths: Vec::new() };
+        let mut table = Self { text: String::new(), cells: Vec::new(), columns: 0, titled: true, widths: Vec::new() };
         table.row(titles, wide, last);
+        table.columns = table.cells.len();
         table
     }
 
@@ -141,38 +146,52 @@ impl Table {
     }
 
     /// Adds a row.
-    pub(crate) fn row<T: ToString>(
+    pub(crate) fn row<T: Display>(
         &mut self,
         cells: impl IntoIterator<Item = T>,
         wide: impl IntoIterator<Item = T>,
         last: T,
     ) {
-        self.rows.push(cells.into_iter().chain(wide).chain([last]).map(|cell| printable(&cell.to_string())).collect());
+        for cell in cells.into_iter().chain(wide).chain([last]) {
+            let start = self.text.len();
+            // Writing to a string cannot fail.
+            let _ = write!(self.text, "{cell}");
+            let width = if is_plain_ascii(&self.text.as_bytes()[start..]) {
+                self.text.len() - start
+            } else {
+                let escaped = printable(&self.text[start..]);
+                self.text.replace_range(start.., &escaped);
+                measure_text_width(&escaped)
+            };
+            self.cells.push(((self.text.len() - start) as u32, width as u32));
+        }
     }
 
     /// The complete table, as complete lines.
     pub(crate) fn render(&self) -> String {
-        let rows = &self.rows[usize::from(!self.titled)..];
+        let (titles, cells) = self.cells.split_at(if self.titled { 0 } else { self.columns });
         let mut widths = self.widths.clone();
-        widths.resize(self.rows[0].len(), 0);
-        for row in rows {
-            for (width, cell) in widths.iter_mut().zip(row) {
-                let needed = measure_text_width(cell);
-                if needed <= MAX_ALIGNED_WIDTH {
-                    *width = needed.max(*width);
-                }
+        widths.resize(self.columns, 0);
+        for row in cells.chunks(self.columns) {
+            for (width, (_, needed)) in widths.iter_mut().zip(row).filter(|(_, cell)| cell.1 <= MAX_ALIGNED_WIDTH) {
+                *width = (*needed as usize).max(*width);
             }
         }
-        let mut text = String::new();
-        for row in rows {
-            let mut line = String::new();
-            for (width, cell) in widths.iter().zip(row) {
-                line.push_str(cell);
-                line.extend(repeat_n(' ', width.saturating_sub(measure_text_width(cell)) + GAP));
+        let mut rest = &self.text[titles.iter().map(|(length, _)| *length as usize).sum()..];
+        let mut table = String::with_capacity(rest.len() + GAP * cells.len());
+        for row in cells.chunks(self.columns) {
+            let (start, mut padding) = (table.len(), 0);
+            for (width, (length, needed)) in widths.iter().zip(row) {
+                let cell;
+                (cell, rest) = rest.split_at(*length as usize);
+                table.extend(repeat_n(' ', padding));
+                table.push_str(cell);
+                padding = width.saturating_sub(*needed as usize) + GAP;
             }
-            text.extend([line.trim_end(), "\n"]);
+            table.truncate(start + table[start..].trim_end().len());
+            table.push('\n');
         }
-        text
+        table
     }
 }
 

@@ -208,11 +208,8 @@ impl Session {
     /// Prints a command's result in the requested format.
     pub(crate) fn show(&self, view: &impl View) -> Result<(), Failure> {
         let rendered = self.globals.output.render(view)?;
-        if self.globals.output.is_document() {
-            terminal::print(&rendered)
-        } else {
-            self.terminal.print_styled(&rendered)
-        }
+        // Removing styles takes long in a large table, and only `cluster status` has any.
+        if rendered.contains('\x1b') { self.terminal.print_styled(&rendered) } else { terminal::print(&rendered) }
     }
 
     /// Prints one of a series of results. Fails once the reader has closed the pipe.

@@ -1,6 +1,6 @@
 //! Converts keys, values and ages to text.
 
-use std::time::Duration;
+use std::{borrow::Cow, fmt, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::Serialize;
@@ -9,27 +9,34 @@ pub(crate) use silhouette_text::printable;
 /// Bytes in a document: a string if they are UTF-8, otherwise `{"base64": ".."}`. Both are lossless.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-pub(crate) enum Text {
-    Utf8(String),
+pub(crate) enum Text<'a> {
+    Utf8(Cow<'a, str>),
     Bytes {
         /// The bytes in base64, with padding.
         base64: String,
     },
 }
 
-impl From<Vec<u8>> for Text {
-    fn from(bytes: Vec<u8>) -> Self {
-        String::from_utf8(bytes)
-            .map_or_else(|error| Self::Bytes { base64: STANDARD.encode(error.as_bytes()) }, Self::Utf8)
+impl<'a> Text<'a> {
+    pub(crate) fn new(bytes: impl Into<Cow<'a, [u8]>>) -> Self {
+        let encode = |bytes: &[u8]| Self::Bytes { base64: STANDARD.encode(bytes) };
+        match bytes.into() {
+            Cow::Borrowed(bytes) => {
+                str::from_utf8(bytes).map_or_else(|_| encode(bytes), |text| Self::Utf8(text.into()))
+            }
+            Cow::Owned(bytes) => {
+                String::from_utf8(bytes).map_or_else(|error| encode(error.as_bytes()), |text| Self::Utf8(text.into()))
+            }
+        }
     }
 }
 
-impl Text {
-    /// The text on one line, for a table.
-    pub(crate) fn printable(&self) -> String {
+/// For a table, which escapes control characters.
+impl fmt::Display for Text<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Utf8(text) => printable(text),
-            Self::Bytes { base64 } => format!("base64:{base64}"),
+            Self::Utf8(text) => f.write_str(text),
+            Self::Bytes { base64 } => write!(f, "base64:{base64}"),
         }
     }
 }
@@ -62,7 +69,7 @@ mod tests {
 
     #[test]
     fn bytes_that_are_not_text_are_shown_in_base64() {
-        let document = |bytes: &[u8]| serde_json::to_string(&Text::from(bytes.to_vec())).expect("serialises");
+        let document = |bytes: &[u8]| serde_json::to_string(&Text::new(bytes)).expect("serialises");
         assert_eq!(document("größe 3".as_bytes()), "\"größe 3\"");
         assert_eq!(document(b""), "\"\"");
         assert_eq!(document(b"a\x00b"), "\"a\\u0000b\"");
@@ -72,7 +79,7 @@ mod tests {
     #[test]
     fn control_characters_do_not_reach_the_terminal() {
         assert_eq!(printable("a\tb\n\u{1b}[31mé"), "a\\tb\\n\\u{1b}[31mé");
-        assert_eq!(Text::from(b"\xff".to_vec()).printable(), "base64:/w==");
+        assert_eq!(Text::new(b"\xff".to_vec()).to_string(), "base64:/w==");
     }
 
     #[test]

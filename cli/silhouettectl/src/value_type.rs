@@ -4,13 +4,15 @@
 //! bytes, **little-endian**, as on x86 and ARM processors, in numpy's `<f8` `<i8` `<u8` and in Rust's `to_le_bytes`.
 //! A round may record its type; otherwise workers and readers must name the same one.
 
+use std::{borrow::Cow, fmt};
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use serde::Serialize;
-use serde_json::{Number, Value, value::RawValue};
+use serde::{Deserialize, Serialize};
+use serde_json::{Number, value::RawValue};
 pub(crate) use silhouette_client::ValueType;
 
-use crate::text::{Text, printable};
+use crate::text::Text;
 
 /// Parses `--value-type`.
 pub(crate) fn type_flag() -> impl TypedValueParser<Value = ValueType> {
@@ -63,8 +65,8 @@ pub(crate) enum ValueError {
 /// A value in the form in which it is shown.
 #[derive(Debug, Clone, Serialize)]
 #[serde(untagged)]
-pub(crate) enum DisplayValue {
-    Text(Text),
+pub(crate) enum DisplayValue<'a> {
+    Text(Text<'a>),
     /// A number that JSON can represent.
     Number(Number),
     /// A document as it was written, but on one line. Parsing it would round its numbers.
@@ -92,57 +94,57 @@ pub(crate) fn choose_type(given: Option<ValueType>, recorded: Option<ValueType>)
 /// How the command line reads and shows the values of a type.
 pub(crate) trait Notation {
     /// Converts text to bytes.
-    fn parse(self, text: &[u8]) -> Result<Vec<u8>, ValueError>;
+    fn parse(self, text: &[u8]) -> Result<Cow<'_, [u8]>, ValueError>;
 
     /// Like [`Self::parse`], but for a field of a table: spaces around a number are ignored.
-    fn parse_field(self, text: &str) -> Result<Vec<u8>, ValueError>;
+    fn parse_field(self, text: &str) -> Result<Cow<'_, [u8]>, ValueError>;
 
     /// Converts a JSON value to bytes. Numbers may be given as numbers, or as strings where JSON has no number, such as
     /// `"NaN"`; bytes as a base64 string; text as a string; and both bytes and text as `{"base64": ".."}`.
-    fn parse_json(self, value: &RawValue) -> Result<Vec<u8>, ValueError>;
+    fn parse_json(self, value: &RawValue) -> Result<Cow<'_, [u8]>, ValueError>;
 
     /// Converts bytes to the form that documents and tables show.
-    fn show(self, bytes: Vec<u8>) -> Result<DisplayValue, ValueError>;
+    fn show<'a>(self, bytes: impl Into<Cow<'a, [u8]>>) -> Result<DisplayValue<'a>, ValueError>;
 }
 
 impl Notation for ValueType {
-    fn parse(self, text: &[u8]) -> Result<Vec<u8>, ValueError> {
+    fn parse(self, text: &[u8]) -> Result<Cow<'_, [u8]>, ValueError> {
         match self {
-            Self::Text => Ok(text.to_vec()),
+            Self::Text => Ok(text.into()),
             Self::F64 | Self::I64 | Self::U64 => {
                 let text = str::from_utf8(text).unwrap_or_default();
                 match self.parse_number(text) {
-                    Some(number) => Ok(number.into()),
+                    Some(number) => Ok(number.to_vec().into()),
                     None if self == Self::F64 && text.parse::<f64>().is_ok() => Err(ValueError::Inexact),
                     None => Err(ValueError::NotANumber(self.name())),
                 }
             }
             Self::Json => match serde_json::from_slice::<serde::de::IgnoredAny>(text) {
-                Ok(_) => Ok(text.to_vec()),
+                Ok(_) => Ok(text.into()),
                 Err(error) => Err(ValueError::NotJson(offset(text, &error))),
             },
-            _ => STANDARD.decode(text).map_err(|_| ValueError::NotBase64),
+            _ => STANDARD.decode(text).map(Cow::Owned).map_err(|_| ValueError::NotBase64),
         }
     }
 
-    fn parse_field(self, text: &str) -> Result<Vec<u8>, ValueError> {
+    fn parse_field(self, text: &str) -> Result<Cow<'_, [u8]>, ValueError> {
         let is_number = self.is_number();
         let parsed = self.parse(if is_number { text.trim() } else { text }.as_bytes());
-        let has_comma = is_number && text.contains(',') && text.contains(|character: char| character.is_ascii_digit());
-        if has_comma { parsed.map_err(|_| ValueError::WithComma(self.name())) } else { parsed }
+        let has_comma =
+            || is_number && text.contains(',') && text.contains(|character: char| character.is_ascii_digit());
+        parsed.map_err(|error| if has_comma() { ValueError::WithComma(self.name()) } else { error })
     }
 
-    fn parse_json(self, value: &RawValue) -> Result<Vec<u8>, ValueError> {
-        if self == Self::Json {
-            return Ok(value.get().as_bytes().to_vec());
-        }
-        let given: Value = serde_json::from_str(value.get()).map_err(|_| ValueError::NotJson(0))?;
-        match (self, &given) {
-            (Self::F64 | Self::I64 | Self::U64, Value::Number(_)) => self.parse(value.get().as_bytes()),
-            (_, Value::String(text)) => self.parse(text.as_bytes()),
-            (Self::Text | Self::Bytes, Value::Object(_)) => base64_object(&given).ok_or(ValueError::NotBase64),
-            _ => Err(ValueError::JsonType {
-                found: json_type(&given),
+    fn parse_json(self, value: &RawValue) -> Result<Cow<'_, [u8]>, ValueError> {
+        let json = value.get();
+        match (self, json_type(json)) {
+            (Self::Json, _) => Ok(json.as_bytes().into()),
+            (Self::F64 | Self::I64 | Self::U64, "number") => self.parse(json.as_bytes()),
+            (Self::Text, "string") => json_string(json).ok_or(ValueError::NotJson(0)),
+            (_, "string") => Ok(self.parse(&json_string(json).ok_or(ValueError::NotJson(0))?)?.into_owned().into()),
+            (Self::Text | Self::Bytes, "object") => base64_object(json).ok_or(ValueError::NotBase64),
+            (_, found) => Err(ValueError::JsonType {
+                found,
                 expected: match self {
                     Self::Text | Self::Bytes => "a string or {\"base64\": \"..\"}",
                     _ => "a number, or a string that holds one",
@@ -151,11 +153,12 @@ impl Notation for ValueType {
         }
     }
 
-    fn show(self, bytes: Vec<u8>) -> Result<DisplayValue, ValueError> {
+    fn show<'a>(self, bytes: impl Into<Cow<'a, [u8]>>) -> Result<DisplayValue<'a>, ValueError> {
+        let bytes = bytes.into();
         let eight = || <[u8; 8]>::try_from(&bytes[..]);
         let length = |_| ValueError::Length { name: self.name(), found: bytes.len() };
         Ok(match self {
-            Self::Text => DisplayValue::Text(bytes.into()),
+            Self::Text => DisplayValue::Text(Text::new(bytes)),
             Self::F64 => float(f64::from_le_bytes(eight().map_err(length)?)),
             Self::I64 => DisplayValue::Number(i64::from_le_bytes(eight().map_err(length)?).into()),
             Self::U64 => DisplayValue::Number(u64::from_le_bytes(eight().map_err(length)?).into()),
@@ -171,41 +174,59 @@ impl Notation for ValueType {
     }
 }
 
-impl DisplayValue {
-    /// On one line, for a table.
-    pub(crate) fn printable(&self) -> String {
-        match self {
-            Self::Text(text) => text.printable(),
-            Self::Number(number) => number.to_string(),
-            Self::Json(document) => printable(document.get()),
-        }
-    }
-
+impl DisplayValue<'_> {
     pub(crate) const fn is_json(&self) -> bool {
         matches!(self, Self::Json(_))
     }
 }
 
+/// For a table, which escapes control characters.
+impl fmt::Display for DisplayValue<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Text(text) => text.fmt(f),
+            Self::Number(number) => number.fmt(f),
+            Self::Json(document) => f.write_str(document.get()),
+        }
+    }
+}
+
 /// JSON has neither infinities nor NaN. These are shown as strings, which can be read back.
-fn float(number: f64) -> DisplayValue {
-    Number::from_f64(number).map_or_else(|| DisplayValue::Text(Text::Utf8(number.to_string())), DisplayValue::Number)
+fn float(number: f64) -> DisplayValue<'static> {
+    let text = || DisplayValue::Text(Text::Utf8(number.to_string().into()));
+    Number::from_f64(number).map_or_else(text, DisplayValue::Number)
+}
+
+/// The content of a valid JSON value, if that is a string.
+pub(crate) fn json_string(json: &str) -> Option<Cow<'_, [u8]>> {
+    let inner = json.strip_prefix('"')?.strip_suffix('"')?;
+    if inner.contains('\\') {
+        serde_json::from_str::<String>(json).ok().map(|text| text.into_bytes().into())
+    } else {
+        Some(inner.as_bytes().into())
+    }
 }
 
 /// Decodes `{"base64": ".."}`.
-pub(crate) fn base64_object(given: &Value) -> Option<Vec<u8>> {
-    let object = given.as_object().filter(|object| object.len() == 1)?;
-    STANDARD.decode(object.get("base64")?.as_str()?).ok()
+pub(crate) fn base64_object(json: &str) -> Option<Cow<'static, [u8]>> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Object {
+        base64: String,
+    }
+    let object: Object = serde_json::from_str(json).ok().filter(|_| json.starts_with('{'))?;
+    STANDARD.decode(object.base64).ok().map(Cow::Owned)
 }
 
-/// The name of a JSON value's type.
-pub(crate) const fn json_type(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "null",
-        Value::Bool(_) => "boolean",
-        Value::Number(_) => "number",
-        Value::String(_) => "string",
-        Value::Array(_) => "array",
-        Value::Object(_) => "object",
+/// The name of a valid JSON value's type.
+const fn json_type(json: &str) -> &'static str {
+    match json.as_bytes() {
+        [b'n', ..] => "null",
+        [b't' | b'f', ..] => "boolean",
+        [b'"', ..] => "string",
+        [b'[', ..] => "array",
+        [b'{', ..] => "object",
+        _ => "number",
     }
 }
 
@@ -225,10 +246,10 @@ mod tests {
 
     #[test]
     fn numbers_are_eight_bytes_little_endian() {
-        assert_eq!(ValueType::F64.parse(b"1.5"), Ok(vec![0, 0, 0, 0, 0, 0, 0xf8, 0x3f]));
-        assert_eq!(ValueType::I64.parse(b"-2"), Ok(vec![0xfe, 255, 255, 255, 255, 255, 255, 255]));
-        assert_eq!(ValueType::U64.parse(b"258"), Ok(vec![2, 1, 0, 0, 0, 0, 0, 0]));
-        assert_eq!(ValueType::U64.parse(b"18446744073709551615"), Ok(vec![255; 8]));
+        assert_eq!(ValueType::F64.parse(b"1.5"), Ok(vec![0, 0, 0, 0, 0, 0, 0xf8, 0x3f].into()));
+        assert_eq!(ValueType::I64.parse(b"-2"), Ok(vec![0xfe, 255, 255, 255, 255, 255, 255, 255].into()));
+        assert_eq!(ValueType::U64.parse(b"258"), Ok(vec![2, 1, 0, 0, 0, 0, 0, 0].into()));
+        assert_eq!(ValueType::U64.parse(b"18446744073709551615"), Ok(vec![255; 8].into()));
     }
 
     #[test]
@@ -294,7 +315,7 @@ mod tests {
     #[test]
     fn numbers_in_a_table_may_have_surrounding_spaces_but_no_commas() {
         assert_eq!(ValueType::F64.parse_field(" 1.5 "), ValueType::F64.parse(b"1.5"));
-        assert_eq!(ValueType::Text.parse_field(" 1,5 "), Ok(b" 1,5 ".to_vec()));
+        assert_eq!(ValueType::Text.parse_field(" 1,5 "), Ok(b" 1,5 ".to_vec().into()));
         assert_eq!(ValueType::F64.parse_field("1,5"), Err(ValueError::WithComma("f64")));
         assert_eq!(ValueType::I64.parse_field("many, really"), Err(ValueError::NotANumber("i64")));
     }
@@ -313,16 +334,16 @@ mod tests {
     #[test]
     fn json_values_are_converted_to_bytes() {
         let parse =
-            |kind: ValueType, text: &str| kind.parse_json(&RawValue::from_string(text.to_owned()).expect("it is JSON"));
-        assert_eq!(parse(ValueType::Text, "\"a\\u0000b\""), Ok(b"a\0b".to_vec()));
-        assert_eq!(parse(ValueType::Text, "{\"base64\": \"/w==\"}"), Ok(vec![255]));
-        assert_eq!(parse(ValueType::Bytes, "\"/w==\""), Ok(vec![255]));
+            |kind: ValueType, text: &'static str| kind.parse_json(serde_json::from_str(text).expect("it is JSON"));
+        assert_eq!(parse(ValueType::Text, "\"a\\u0000b\""), Ok(b"a\0b".to_vec().into()));
+        assert_eq!(parse(ValueType::Text, "{\"base64\": \"/w==\"}"), Ok(vec![255].into()));
+        assert_eq!(parse(ValueType::Bytes, "\"/w==\""), Ok(vec![255].into()));
         assert_eq!(parse(ValueType::F64, "0.1"), ValueType::F64.parse(b"0.1"));
         assert_eq!(parse(ValueType::F64, "\"NaN\""), ValueType::F64.parse(b"NaN"));
-        assert_eq!(parse(ValueType::U64, "18446744073709551615"), Ok(vec![255; 8]));
+        assert_eq!(parse(ValueType::U64, "18446744073709551615"), Ok(vec![255; 8].into()));
         assert_eq!(
             parse(ValueType::Json, "[1.0, 12345678901234567890123]"),
-            Ok(b"[1.0, 12345678901234567890123]".to_vec())
+            Ok(b"[1.0, 12345678901234567890123]".to_vec().into())
         );
         assert_eq!(parse(ValueType::Bytes, "{\"hex\": \"ff\"}"), Err(ValueError::NotBase64));
         assert_eq!(parse(ValueType::U64, "1.5"), Err(ValueError::NotANumber("u64")));

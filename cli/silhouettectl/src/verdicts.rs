@@ -22,9 +22,9 @@ pub(crate) struct Answer<R = KeyResult> {
 #[serde(tag = "verdict", rename_all = "lowercase")]
 pub(crate) enum KeyResult {
     Listed {
-        matched: Text,
+        matched: Text<'static>,
         #[serde(skip_serializing_if = "Option::is_none")]
-        value: Option<DisplayValue>,
+        value: Option<DisplayValue<'static>>,
     },
     Unlisted,
     Invalid {
@@ -36,7 +36,9 @@ impl From<CheckedKeys> for Answer {
     fn from(CheckedKeys { edition, verdicts, .. }: CheckedKeys) -> Self {
         let value_type = edition.value_type().unwrap_or_default();
         let result = |verdict| match verdict {
-            Verdict::Listed(hit) => KeyResult::Listed { matched: hit.entry.into(), value: show(hit.value, value_type) },
+            Verdict::Listed(hit) => {
+                KeyResult::Listed { matched: Text::new(hit.entry), value: show(hit.value, value_type) }
+            }
             Verdict::Unlisted => KeyResult::Unlisted,
             Verdict::Invalid(problem) => KeyResult::Invalid { problem: format!("the key is {problem}") },
         };
@@ -46,7 +48,7 @@ impl From<CheckedKeys> for Answer {
 }
 
 /// A value that is not of the list's type is shown as bytes, since its key is listed all the same.
-fn show(value: Vec<u8>, value_type: ValueType) -> Option<DisplayValue> {
+fn show(value: Vec<u8>, value_type: ValueType) -> Option<DisplayValue<'static>> {
     if value.is_empty() {
         return None;
     }

@@ -27,7 +27,7 @@ impl Pairs {
     }
 
     /// Each key with its value, in ascending order of the keys' bytes.
-    pub fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+    pub fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> + Clone {
         self.round.encoding.get().and_then(plain_pairs).into_iter().flat_map(PlainPairs::iter)
     }
 

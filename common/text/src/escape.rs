@@ -11,6 +11,12 @@ pub fn is_display_control(character: char) -> bool {
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
+/// Whether a text has only visible ASCII characters and spaces. Most texts do, and then need no slower look.
+pub fn is_plain_ascii(text: &[u8]) -> bool {
+    // Without an early exit, this compiles to vector instructions.
+    text.iter().fold(true, |is_plain, byte| is_plain & matches!(byte, b' '..=b'~'))
+}
+
 /// The text on one line, with control characters written as `\n` or `\u{1b}`.
 pub fn printable(text: &str) -> String {
     let mut printable = String::with_capacity(text.len());
@@ -25,7 +31,10 @@ pub fn printable(text: &str) -> String {
 }
 
 /// The same JSON document, with escapes for the control characters that JSON allows in a string, such as U+009B.
-pub fn printable_json(document: &str) -> String {
+pub fn printable_json(document: String) -> String {
+    if document.is_ascii() && !document.contains('\x7f') {
+        return document;
+    }
     let mut printable = String::with_capacity(document.len());
     for character in document.chars() {
         // JSON has characters below the space only as white space, outside of strings.
@@ -53,6 +62,6 @@ mod tests {
     #[test]
     fn json_keeps_its_layout_and_gets_escapes_in_its_strings() {
         let document = "{\n  \"a\u{7f}\": \"\\\\\u{9b}8m\u{202e}é\"\n}";
-        assert_eq!(printable_json(document), "{\n  \"a\\u007f\": \"\\\\\\u009b8m\\u202eé\"\n}");
+        assert_eq!(printable_json(document.into()), "{\n  \"a\\u007f\": \"\\\\\\u009b8m\\u202eé\"\n}");
     }
 }

@@ -36,6 +36,11 @@ impl SizeLimit {
         }
     }
 
+    /// The limit, in bytes.
+    pub const fn bytes(self) -> u64 {
+        self.bytes
+    }
+
     /// # Errors
     /// [`ErrorKind::FileTooLarge`], with a message that names the limit, if `bytes` exceed it.
     pub fn check(self, bytes: u64) -> io::Result<()> {

@@ -5,28 +5,17 @@ use std::{
     io::{self, Cursor, Read},
 };
 
-use encoding_rs::{Decoder, DecoderResult, UTF_8};
+use encoding_rs::{Decoder, UTF_8};
 use flate2::read::MultiGzDecoder;
 
-use crate::{DecodeError, GZIP, encoding_of};
+use crate::{DecodeError, GZIP, without_control_z};
 
 /// The longest line or record of a stream, in bytes. Without a bound, a file that has no line ends would fill the memory.
 pub const MAX_LINE_BYTES: usize = 1 << 20;
 /// The longest line that can be skipped. Without a bound, an endless one would never be reported.
 const MAX_SKIPPED_BYTES: usize = 64 * MAX_LINE_BYTES;
-/// How many bytes are decoded at a time. The first block shows the encoding.
+/// How many bytes are decoded at a time.
 const BLOCK_BYTES: usize = 1 << 16;
-/// Ends the files of some old programs, such as the sanctions lists of OFAC.
-const CONTROL_Z: char = '\x1a';
-
-/// What to do with bytes that are not valid UTF-8.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum InvalidBytes {
-    /// Fail with the number of their line.
-    Refuse,
-    /// Replace them with U+FFFD, unless zero bytes show that the content is not text at all.
-    Replace,
-}
 
 /// How much of a stream has been read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,12 +27,15 @@ pub struct ReadProgress {
     pub bytes: u64,
 }
 
-/// Reads what [`decode`](crate::decode) reads, but holds only a few megabytes of it. A final Ctrl-Z is dropped.
+/// Reads what [`decode`](crate::decode) reads, but holds only a few megabytes of it.
+///
+/// Invalid bytes become U+FFFD, so that one bad line need not stop a feed. The content is refused only if its first line has a zero
+/// byte, as binary files do, or if it ends within a character.
 ///
 /// ```
-/// use silhouette_text::{InvalidBytes, TextReader, first_line};
+/// use silhouette_text::{TextReader, first_line};
 ///
-/// let mut text = TextReader::new(&b"one\r\ntwo"[..], InvalidBytes::Refuse, |_| Ok(()))?;
+/// let mut text = TextReader::new(&b"one\r\ntwo"[..], |_| Ok(()))?;
 /// let (line, length) = first_line(text.peek()?);
 /// assert_eq!(line, "one");
 /// text.consume(length)?;
@@ -54,7 +46,6 @@ pub struct TextReader<'a> {
     content: Box<dyn Read + 'a>,
     on_progress: Box<dyn FnMut(ReadProgress) -> io::Result<()> + 'a>,
     decoder: Decoder,
-    invalid_bytes: InvalidBytes,
     has_replaced: bool,
     /// The bytes that are decoded next. It is empty at the end of the content.
     block: Vec<u8>,
@@ -72,7 +63,6 @@ impl<'a> TextReader<'a> {
     /// As for [`TextReader::peek`].
     pub fn new(
         content: impl Read + 'a,
-        invalid_bytes: InvalidBytes,
         on_progress: impl FnMut(ReadProgress) -> io::Result<()> + 'a,
     ) -> Result<Self, DecodeError> {
         let (mut content, mut block) = (Source(content), Vec::new());
@@ -83,19 +73,18 @@ impl<'a> TextReader<'a> {
             content = Box::new(MultiGzDecoder::new(Cursor::new(block.clone()).chain(content)));
             read_block(&mut content, &mut block)?;
         }
-        let (encoding, _) = encoding_of(&block, block.len() < BLOCK_BYTES)?;
-        Ok(Self {
+        let mut reader = Self {
             content,
             on_progress: Box::new(on_progress),
-            decoder: encoding.new_decoder_with_bom_removal(),
-            invalid_bytes,
+            decoder: UTF_8.new_decoder(),
             has_replaced: false,
             block,
             bytes_read: 0,
             text: String::new(),
             consumed: 0,
             line: 1,
-        })
+        };
+        if first_line(reader.peek()?).0.contains('\0') { Err(DecodeError::NotUtf8 { line: 1 }) } else { Ok(reader) }
     }
 
     /// The text that has not been consumed: all of it, or more than [`MAX_LINE_BYTES`].
@@ -164,7 +153,7 @@ impl<'a> TextReader<'a> {
             self.bytes_read += self.block.len() as u64;
             let progress = ReadProgress { lines: self.line as u64 - 1, bytes: self.bytes_read };
             (self.on_progress)(progress).map_err(DecodeError::Unreadable)?;
-            self.decode_block()?;
+            self.has_replaced |= self.decode_block();
             // A terminal would wait for more input if it were read again after its end.
             if self.block.len() < BLOCK_BYTES {
                 self.block.clear();
@@ -173,44 +162,21 @@ impl<'a> TextReader<'a> {
             }
         }
         if self.has_read_all() {
-            self.decode_block()?;
-            if let Some(text) = self.text.trim_end_matches(['\r', '\n']).strip_suffix(CONTROL_Z) {
-                self.text.truncate(text.len());
+            // In a legacy code page, the last letter may look like the start of a character.
+            if self.decode_block() && !self.has_replaced {
+                return Err(DecodeError::NotUtf8 { line: self.line + count_line_ends(&self.text) });
             }
+            self.text.truncate(without_control_z(&self.text).len());
         }
         Ok(())
     }
 
-    fn decode_block(&mut self) -> Result<(), DecodeError> {
-        let (mut rest, is_last) = (&self.block[..], self.has_read_all());
-        let is_utf8 = self.decoder.encoding() == UTF_8;
-        let mut may_replace = None;
-        loop {
-            // This much is always enough, together with room for a character that began in the previous block.
-            self.text.reserve(2 * rest.len() + 2 * size_of::<char>());
-            let (result, read) = self.decoder.decode_to_string_without_replacement(rest, &mut self.text, is_last);
-            rest = &rest[read..];
-            match result {
-                DecoderResult::InputEmpty => return Ok(()),
-                DecoderResult::OutputFull => continue,
-                DecoderResult::Malformed(..) => {}
-            }
-            let is_cut_off = is_last && !self.has_replaced;
-            let check = || is_utf8 && self.invalid_bytes == InvalidBytes::Replace && !self.block.contains(&0);
-            if is_cut_off || !*may_replace.get_or_insert_with(check) {
-                let line = self.line + count_line_ends(&self.text);
-                return Err(match (is_cut_off, is_utf8) {
-                    (true, _) => DecodeError::CutOff { line },
-                    (false, true) => DecodeError::NotUtf8 { line },
-                    (false, false) => DecodeError::NotUtf16 { line },
-                });
-            }
-            self.text.push(char::REPLACEMENT_CHARACTER);
-            self.has_replaced = true;
-            if is_last {
-                return Ok(());
-            }
-        }
+    /// Returns whether any bytes were invalid.
+    fn decode_block(&mut self) -> bool {
+        let is_last = self.has_read_all();
+        self.text.reserve(self.decoder.max_utf8_buffer_length(self.block.len()).expect("a block is short"));
+        let (_, _, is_invalid) = self.decoder.decode_to_string(&self.block, &mut self.text, is_last);
+        is_invalid
     }
 }
 
@@ -283,8 +249,8 @@ mod tests {
         tests::{gzipped, utf16},
     };
 
-    fn read_lines(content: impl Read, invalid_bytes: InvalidBytes) -> Result<Vec<String>, DecodeError> {
-        let (mut text, mut all) = (TextReader::new(content, invalid_bytes, |_| Ok(()))?, Vec::new());
+    fn read_lines(content: impl Read) -> Result<Vec<String>, DecodeError> {
+        let (mut text, mut all) = (TextReader::new(content, |_| Ok(()))?, Vec::new());
         while let (line, length @ 1..) = first_line(text.peek()?) {
             all.push(line.to_owned());
             assert_eq!(text.line(), all.len());
@@ -294,7 +260,7 @@ mod tests {
     }
 
     fn error(content: impl Read) -> String {
-        read_lines(content, InvalidBytes::Refuse).expect_err("it is not a whole text").to_string()
+        read_lines(content).expect_err("it is not a whole text").to_string()
     }
 
     /// A text of several megabytes. Its lines have odd lengths, so blocks end within characters and line endings.
@@ -305,9 +271,9 @@ mod tests {
     #[test]
     fn a_long_text_is_read_however_it_was_saved() {
         let text = long_text();
-        let (little, big) = (utf16(&format!("\u{feff}{text}"), true), utf16(&text, false));
+        let (little, big) = (utf16(&format!("\u{feff}{text}"), true), utf16(&format!("\u{feff}{text}"), false));
         for content in [format!("\u{feff}{text}\x1a\r\n").into_bytes(), gzipped(text.as_bytes()), little, big] {
-            let read = read_lines(&content[..], InvalidBytes::Refuse).expect("it is text");
+            let read = read_lines(&content[..]).expect("it is text");
             assert!(read.iter().map(String::as_str).eq(lines(&text)));
         }
     }
@@ -316,12 +282,11 @@ mod tests {
     fn a_fault_far_from_the_beginning_is_reported_with_its_line() {
         let text = long_text();
         let (line, then) = (lines(&text).count() + 1, |end: &'static [u8]| text.as_bytes().chain(end));
-        assert!(error(then(b"gr\xf6\xdfe\n")).starts_with(&format!("line {line} is not valid UTF-8")));
-        assert!(error(then(b"gr\xc3")).starts_with(&format!("line {line} ends in the middle of a character")));
+        assert!(error(then(b"gr\xc3")).starts_with(&format!("line {line} is not valid UTF-8")));
         assert!(error(then(b"").chain(io::repeat(b'a'))).starts_with(&format!("line {line} is longer than 1 MiB")));
-        let replaced = read_lines(then(b"gr\xf6e\n\xe9"), InvalidBytes::Replace).expect("it is Latin-1");
+        let replaced = read_lines(then(b"gr\xf6e\n\xe9")).expect("it is Latin-1");
         assert_eq!(replaced[line - 1..], ["gr\u{fffd}e", "\u{fffd}"]);
-        assert!(read_lines(then(b"\xf6\0\n"), InvalidBytes::Replace).is_err());
+        assert!(error(b"PK\x03\x04\x14\0\n".chain(then(b""))).starts_with("line 1 is not valid UTF-8"));
     }
 
     #[test]
@@ -350,10 +315,9 @@ mod tests {
             gzip: bool,
         ) {
             let content = if gzip { gzipped(&parts.concat()) } else { parts.concat() };
-            let whole = decode(&content).map(|text| lines(&text).map(str::to_owned).collect::<Vec<_>>());
-            // `lines` drops a blank last line between two CRs, which no reader of files notices.
-            let joined = |lines: Vec<String>| lines.join("\n").trim_end_matches('\n').to_owned();
-            prop_assert_eq!(read_lines(&content[..], InvalidBytes::Refuse).ok().map(joined), whole.ok().map(joined));
+            if let Ok(whole) = decode(&content) {
+                prop_assert_eq!(read_lines(&content[..])?, lines(&whole).collect::<Vec<_>>());
+            }
         }
     }
 }

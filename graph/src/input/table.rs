@@ -1,13 +1,16 @@
-//! Splits a text into rows and fields, whatever separates them.
+//! Finds the rows of a graph's file, among the comments and the dictionaries that graph tools write.
 
 use std::{borrow::Cow, iter};
 
-use silhouette_text::{NAMED_SEPARATOR, lines, named_separator, records};
+use silhouette_table::{RowError, Separator, Splitter, declared_separator};
+use silhouette_text::{MAX_LINE_BYTES, SizeLimit, first_line, lines};
 
 /// How many rows are looked at to find the separator and the header row.
 pub(crate) const FIRST_ROWS: usize = 20;
 /// How many rows are kept to judge a table by.
 pub(crate) const SAMPLE_ROWS: usize = 1_000;
+/// Reading a row takes up to this much memory per field. An `edge_index` has millions of them.
+const BYTES_PER_FIELD: u64 = 256;
 /// What spreadsheets show instead of a value. These are not comments.
 pub(crate) const SPREADSHEET_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#DIV/0!", "#NAME?", "#NUM!", "#NULL!"];
 
@@ -30,6 +33,17 @@ impl<'a> Row<'a> {
         Some(Self { line, fields, width })
     }
 
+    /// The row without the blanks around its fields.
+    fn trimmed(mut row: silhouette_table::Row<'a>) -> Option<Self> {
+        for field in &mut row.fields {
+            match field {
+                Cow::Borrowed(text) => *text = text.trim(),
+                Cow::Owned(text) => *text = text.trim().to_owned(),
+            }
+        }
+        Self::new(row.line, row.fields)
+    }
+
     /// The field in a column, which is empty if the row is shorter.
     pub(crate) fn field(&self, column: usize) -> &str {
         self.fields.get(column).map_or("", |field| field)
@@ -42,17 +56,15 @@ pub(crate) struct Table<'a> {
     pub(crate) text: &'a str,
     /// Whether lines that begin with `#` and a letter or digit are data.
     has_hashtags: bool,
-    /// `None` for spaces and tabs.
-    separator: Option<u8>,
-    /// The text with empty lines in place of comments, if it needs a CSV reader because it has quotes.
-    quoted: Option<String>,
+    separator: Separator,
+    max_fields: usize,
 }
 
 impl<'a> Table<'a> {
     /// Finds out what separates the fields.
     pub(crate) fn new(text: &'a str) -> Self {
-        let table = Self { text, has_hashtags: has_hashtags(text), separator: None, quoted: None };
-        let named = named_separator(text);
+        let max_fields = (SizeLimit::half_of_memory().bytes() / BYTES_PER_FIELD) as usize;
+        let table = Self { text, has_hashtags: has_hashtags(text), separator: Separator::Blanks, max_fields };
         // A line that continues a quoted field says nothing about the separator.
         let mut is_in_quotes = false;
         let begins_row = |line: &&str| {
@@ -63,10 +75,8 @@ impl<'a> Table<'a> {
         let first: Vec<_> = table.data_lines().map(|(_, line)| line).take(FIRST_ROWS).filter(begins_row).collect();
         let divides_most = |&by: &u8| first.iter().filter(|line| divides(line, by.into())).count() * 2 > first.len();
         let found = || b"\t;,|".iter().copied().find(divides_most);
-        let separator = named.or_else(|| found().filter(|&found| found != b'\t' || !are_tabs_spaces(&table, &first)));
-        let quoted = (separator.is_some() && text.contains('"'))
-            .then(|| lines(text).flat_map(|line| [if table.is_data(line) { line } else { "" }, "\n"]).collect());
-        Self { separator, quoted, ..table }
+        let found = || found().filter(|&found| found != b'\t' || !are_tabs_spaces(&table, &first)).map(Separator::Mark);
+        Self { separator: declared_separator(text).or_else(found).unwrap_or(Separator::Blanks), ..table }
     }
 
     /// Whether a line is neither blank nor a comment.
@@ -81,60 +91,49 @@ impl<'a> Table<'a> {
 
     /// Whether fields are separated by spaces, so that a field with a space needs quotes.
     pub(crate) const fn is_spaced(&self) -> bool {
-        self.separator.is_none()
+        self.separator.is_blank()
     }
 
-    /// The rows, without comments and blank lines.
-    pub(crate) fn rows(&self) -> Box<dyn Iterator<Item = Row<'a>> + '_> {
-        let (Some(text), Some(separator)) = (&self.quoted, self.separator) else {
-            return Box::new(self.data_lines().filter_map(|(line, text)| Row::new(line, self.fields(text))));
-        };
-        Box::new(records(text, "", separator).filter_map(|(line, record)| {
-            Row::new(line, record.iter().map(|field| Cow::Owned(unquoted(field.trim()).to_owned())).collect())
-        }))
+    /// The rows, without comments and blank lines. They end at a [bad row](Self::bad_row).
+    pub(crate) fn rows(&self) -> impl Iterator<Item = Row<'a>> {
+        self.split().map_while(Result::ok).filter_map(Row::trimmed)
     }
 
-    /// The line in which a quote is opened and never closed, so that it would swallow the rest of the text.
-    pub(crate) fn open_quote(&self) -> Option<usize> {
-        self.quoted.as_ref().filter(|text| text.matches('"').count() % 2 == 1)?;
-        self.rows().find(|row| row.fields.iter().any(|field| field.contains('\n'))).map(|row| row.line)
+    /// The first line that cannot be divided into fields, and why.
+    pub(crate) fn bad_row(&self) -> Option<(usize, RowError)> {
+        let may_have_one = self.text.contains('"') || lines(self.text).any(|line| line.len() > self.max_fields);
+        may_have_one.then(|| self.split().find_map(Result::err))?
+    }
+
+    fn split(&self) -> impl Iterator<Item = Result<silhouette_table::Row<'a>, (usize, RowError)>> {
+        let (mut splitter, mut rest, mut line) =
+            (Splitter::new(self.separator).max_fields(self.max_fields), self.text, 1);
+        iter::from_fn(move || {
+            while let (first, length @ 1..) = first_line(rest) {
+                let (text, start) = (rest, line);
+                (rest, line) = (&rest[length..], line + 1);
+                if !self.is_data(first) {
+                    continue;
+                }
+                // Only a quoted field can continue in the next line.
+                let has_quote = !self.is_spaced() && first.contains('"');
+                let row = splitter.row(if has_quote { text } else { without_dictionary(first) }, start);
+                if let (true, Ok((row, length))) = (has_quote, &row) {
+                    (rest, line) = (&text[*length..], line + row.line_breaks);
+                }
+                return Some(row.map(|(row, _)| row).map_err(|error| (start, error)));
+            }
+            None
+        })
     }
 
     /// The fields of the last comment above the rows, where some programs write the column names.
     pub(crate) fn last_comment(&self) -> Option<Row<'a>> {
         let above = (1..).zip(lines(self.text)).take_while(|(_, line)| !self.is_data(line));
         let (line, text) = above.filter(|(_, line)| !line.trim().is_empty()).last()?;
-        Row::new(line, self.fields(text.trim_start_matches(['#', '%', '/', ' '])))
+        let text = without_dictionary(text.trim_start_matches(['#', '%', '/', ' ']));
+        Row::trimmed(Splitter::new(self.separator).row(text, line).ok()?.0)
     }
-
-    fn fields(&self, line: &'a str) -> Vec<Cow<'a, str>> {
-        let line = without_dictionary(line);
-        match self.separator {
-            Some(separator) => line.split(char::from(separator)).map(|field| field.trim().into()).collect(),
-            None => words(line).collect(),
-        }
-    }
-}
-
-/// The words of a line. A word in double quotes may contain spaces, and quotes if they are doubled.
-pub(crate) fn words(line: &str) -> impl Iterator<Item = Cow<'_, str>> {
-    let mut rest = line;
-    iter::from_fn(move || {
-        rest = rest.trim_start();
-        let is_quoted = rest.starts_with('"');
-        let mut is_inside = false;
-        let ends_word = |character: char| {
-            is_inside ^= is_quoted && character == '"';
-            !is_inside && character.is_whitespace()
-        };
-        let word;
-        (word, rest) = rest.split_at(rest.find(ends_word).unwrap_or(rest.len()));
-        match word {
-            "" => None,
-            _ if is_quoted && word.contains("\"\"") => Some(unquoted(word).replace("\"\"", "\"").into()),
-            _ => Some(unquoted(word).into()),
-        }
-    })
 }
 
 fn is_plain_data(line: &str) -> bool {
@@ -142,7 +141,7 @@ fn is_plain_data(line: &str) -> bool {
     match line.bytes().next() {
         None | Some(b'%') => false,
         Some(b'#') => SPREADSHEET_ERRORS.iter().any(|error| line.starts_with(error)),
-        Some(_) => !line.starts_with("//") && !line.starts_with(NAMED_SEPARATOR),
+        Some(_) => !line.starts_with("//") && declared_separator(line).is_none(),
     }
 }
 
@@ -169,10 +168,6 @@ pub(crate) fn is_numeric(field: &str) -> bool {
     field.contains(|character: char| character.is_ascii_digit()) && field.replacen(',', ".", 1).parse::<f64>().is_ok()
 }
 
-fn unquoted(field: &str) -> &str {
-    field.strip_prefix('"').and_then(|field| field.strip_suffix('"')).unwrap_or(field)
-}
-
 /// A line without the Python dictionary that `NetworkX` writes after an edge.
 fn without_dictionary(line: &str) -> &str {
     if !line.trim_end().ends_with('}') {
@@ -192,6 +187,7 @@ fn are_tabs_spaces(table: &Table<'_>, first: &[&str]) -> bool {
 
 /// Whether a character separates the fields of a line.
 fn divides(line: &str, separator: char) -> bool {
+    let line = &line[..line.floor_char_boundary(MAX_LINE_BYTES)];
     let outside_quotes = without_dictionary(line).trim_end().split('"').step_by(2).collect::<Vec<_>>().join("q");
     let Some((before, _)) = outside_quotes.split_once(separator) else { return false };
     // Spaces have separated the ends already in `1 2 0,5`, in `alice bob 0,5`, and before the tab that KONECT writes.
@@ -231,7 +227,7 @@ mod tests {
 
     #[test]
     fn rows_with_quotes_know_their_lines() {
-        let expected = [(2, "a/b\nc".to_owned()), (6, "d/e".to_owned()), (7, "f/g".to_owned())];
+        let expected = [(2, "a/b\rc".to_owned()), (6, "d/e".to_owned()), (7, "f/g".to_owned())];
         assert_eq!(rows("# \"\ra,\"b\rc\"\r\r% x\rd,e\rf,g"), expected);
     }
 }

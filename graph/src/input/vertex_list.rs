@@ -61,6 +61,9 @@ pub enum VertexListProblem {
     /// A line has no vertex, or no worker or group although others have one.
     #[error("line {0} does not have a vertex, and a worker or group if other lines have one")]
     Invalid(usize),
+    /// A line cannot be divided into fields, for this reason.
+    #[error("line {0}: {1}")]
+    BadRow(usize, String),
     /// A vertex is listed twice.
     #[error("lines {0} and {1} have the same vertex; this must be a list of vertices, not of edges")]
     Repeated(usize, usize),
@@ -171,7 +174,11 @@ pub(crate) fn read_entries(
     attribute: Attribute<'_>,
 ) -> Result<Vec<(String, Option<String>)>, VertexListProblem> {
     let text = decode(content)?;
-    let mut rows = rows(&text, attribute);
+    let table = Table::new(&text);
+    if let Some((line, error)) = table.bad_row() {
+        return Err(VertexListProblem::BadRow(line, error.to_string()));
+    }
+    let mut rows = rows(&table, attribute);
     if attribute != Attribute::Worker {
         // An export may have notes above its table.
         rows.drain(..rows.iter().position(|row| row.fields.len() > 1).unwrap_or_default());
@@ -211,8 +218,7 @@ pub(crate) fn read_entries(
 
 /// The rows of a list. Spaces belong to names, unless there must be groups, or every line has two words of which the
 /// second looks like a worker rather than a surname.
-fn rows<'a>(text: &'a str, attribute: Attribute<'_>) -> Vec<Row<'a>> {
-    let table = Table::new(text);
+fn rows<'a>(table: &Table<'a>, attribute: Attribute<'_>) -> Vec<Row<'a>> {
     let rows: Vec<_> = table.rows().collect();
     let seconds: HashSet<_> = rows.iter().filter_map(|row| row.fields.get(1)).collect();
     let repeat =
@@ -220,7 +226,7 @@ fn rows<'a>(text: &'a str, attribute: Attribute<'_>) -> Vec<Row<'a>> {
     let follow_ids = rows.iter().skip(1).all(|row| is_digits(&row.fields[0]) || row.fields[0].contains('@'));
     let are_titled = rows.iter().take(1).flat_map(|row| &row.fields).any(|title| attribute.has_title(title));
     let has_workers = rows.iter().all(|row| row.fields.len() == 2) && (repeat || follow_ids || are_titled);
-    if !table.is_spaced() || attribute != Attribute::Worker || has_workers || text.contains('"') {
+    if !table.is_spaced() || attribute != Attribute::Worker || has_workers || table.text.contains('"') {
         return rows;
     }
     table.data_lines().filter_map(|(line, name)| Row::new(line, vec![name.trim().into()])).collect()

@@ -17,6 +17,7 @@ use std::{
     path::Path,
 };
 
+use silhouette_table::words;
 use silhouette_text::{SizeLimit, decode, lines};
 use tempfile::NamedTempFile;
 
@@ -25,7 +26,7 @@ use crate::{
     Columns, EdgeList, Name, Reading, Vertices,
     input::{
         edge_list::{Hints, simplified},
-        table::{FIRST_ROWS, is_digits, words},
+        table::{FIRST_ROWS, is_digits},
     },
 };
 

@@ -1,15 +1,14 @@
-//! Chooses the column of a table that most likely has the keys. Publishers and readers are advised to select it.
+//! Chooses the column of a table that most likely has the keys. Publishers are advised to select it.
 //!
 //! Many fields pass for a host: a client's address, a user such as `ann.lee`, a file such as `invoice.exe`, and a referrer. Logs
 //! and feeds often have those before the keys, so the columns are ranked.
 
 use std::{cmp::Reverse, net::IpAddr};
 
+use silhouette_table::Row;
+
 use super::{
-    key::page_of,
     line,
-    log_row::{PLACEHOLDERS, has_other_path},
-    row::{BLANKS, Row},
     table::{Table, is_sink},
 };
 use crate::KeyKind;
@@ -22,13 +21,12 @@ const LOG_ROWS_PER_KEY: usize = 5;
 const UNREGISTERED_DOMAINS: [&str; 8] = ["corp", "example", "home", "internal", "invalid", "lan", "local", "test"];
 /// Parts of the titles that columns of keys have.
 const KEY_TITLES: [&str; 7] = ["domain", "host", "indicator", "ioc", "query", "uri", "url"];
-/// What logs put around a host, as in `"a.example"`, `{a.example}` and `host=a.example`.
-const MARKS_AROUND_HOSTS: [char; 12] = ['"', '\'', '(', ')', '[', ']', '{', '}', '|', '=', ',', ';'];
+/// What logs write for a missing field.
+const PLACEHOLDERS: [&str; 2] = ["-", "\"-\""];
 
 /// How well a column suits as that of the keys. The fields are compared in their order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
-    is_full_of_keys: bool,
     /// `None` unless it has URLs, in a table where those beat names.
     wanted_urls: Option<UrlClass>,
     usual_host: HostClass,
@@ -65,47 +63,33 @@ enum TitleClass {
 impl Table<'_> {
     /// The column, from 0, that most likely has the keys. `None` unless some column is full of hosts or hashes.
     pub(super) fn key_column(&self) -> Option<usize> {
-        self.best_column().filter(|index| self.is_full_of_keys(*index))
-    }
-
-    /// Like [`Table::key_column`], but a single key is enough.
-    pub(super) fn best_column(&self) -> Option<usize> {
         let titles = self.commented_titles();
-        (0..self.width).filter_map(|index| self.rank(index, titles.as_ref())).max().map(|rank| rank.position.0)
+        let candidates = (0..self.width).filter(|index| self.is_full_of_keys(*index));
+        candidates.filter_map(|index| self.rank(index, titles.as_ref())).max().map(|rank| rank.position.0)
     }
 
     /// Whether hosts or hashes are the usual fields of a column.
-    pub(super) fn is_full_of_keys(&self, index: usize) -> bool {
+    fn is_full_of_keys(&self, index: usize) -> bool {
         let rows_per_key = if self.is_log() { LOG_ROWS_PER_KEY } else { 2 };
         let rows = self.fields_in(index).filter(|field| !PLACEHOLDERS.contains(field)).count();
         self.keys_in(index).count() * rows_per_key > rows
     }
 
     /// The hosts or hashes in the first rows of a column. The `0.0.0.0` of a hosts file is not one.
-    pub(super) fn keys_in(&self, index: usize) -> impl Iterator<Item = &str> {
+    fn keys_in(&self, index: usize) -> impl Iterator<Item = &str> {
         self.fields_in(index).filter(|field| self.is_typical(field) && !is_sink(field))
     }
 
     /// The trimmed fields of a column in the sample, apart from the first row of several, which may have titles.
-    pub(super) fn fields_in(&self, index: usize) -> impl Iterator<Item = &str> {
+    fn fields_in(&self, index: usize) -> impl Iterator<Item = &str> {
         let titles = self.first_row().map_or(0, |first| first.line);
         let below = self.sample.iter().position(|row| row.line > titles);
         self.sample[below.unwrap_or(0)..].iter().map(move |row| row.fields.get(index).map_or("", |field| field.trim()))
     }
 
-    /// What a column has, in the plural.
-    pub(super) fn noun_of(&self, index: usize) -> &'static str {
-        match (self.kind, self.rank(index, None).map(|rank| rank.usual_host)) {
-            (KeyKind::Hex, _) => "hashes",
-            (_, Some(HostClass::PrivateAddress | HostClass::PublicAddress)) => "addresses",
-            (KeyKind::Url, _) => "URLs",
-            _ => "hosts",
-        }
-    }
-
     /// Whether the rows are the lines of a log, which are split at blanks.
     pub(super) fn is_log(&self) -> bool {
-        self.separator == BLANKS && self.width >= MIN_LOG_COLUMNS
+        self.separator.is_blank() && self.width >= MIN_LOG_COLUMNS
     }
 
     /// Whether this is a log of requests. Its lines may begin with an address, as those of a hosts file do.
@@ -114,33 +98,13 @@ impl Table<'_> {
         self.kind.has_hosts() && self.is_log() && !has_comments && self.key_column().is_some_and(|index| index > 2)
     }
 
-    /// A column whose hosts are wrapped in other text, if the `best` column seems to have only clients, referrers or the name
-    /// of the machine that wrote the log.
-    pub(super) fn column_of_wrapped_hosts(&self, best: usize) -> Option<usize> {
-        let best = self.rank(best, self.commented_titles().as_ref())?;
-        let is_convincing = best.usual_host == HostClass::NameOrUrl
-            && (best.title == TitleClass::Key || best.title == TitleClass::Other && best.has_several_hosts);
-        if is_convincing || !self.kind.has_hosts() {
-            return None;
-        }
-        let is_name = |text| self.is_typical(text) && self.class_of(text, &self.host_of(text)) == HostClass::NameOrUrl;
-        (0..self.width).find(|index| {
-            let wrapped = self.fields_in(*index).filter(|field| !self.is_typical(field));
-            wrapped.filter(|field| field.split(MARKS_AROUND_HOSTS).any(is_name)).count() * 2
-                > self.fields_in(*index).count()
-        })
-    }
-
-    /// Whether a column has only the hosts of the URLs in another.
-    pub(super) fn has_only_hosts_of(&self, hosts: usize, urls: usize) -> bool {
-        let has_pages = |index| self.keys_in(index).any(|key| !page_of(key).is_empty());
-        let rows = self.fields_in(hosts).zip(self.fields_in(urls));
-        let alike = rows.filter(|(host, url)| self.is_typical(url) && self.host_of(host) == self.host_of(url));
-        !has_pages(hosts) && has_pages(urls) && alike.count() * 2 > self.keys_in(urls).count()
+    /// Whether a word is a URL, a name under a known top-level domain, or an address.
+    pub(super) fn is_surely_a_host(&self, word: &str) -> bool {
+        self.is_typical(word) && self.class_of(word, &self.host_of(word)) != HostClass::Other
     }
 
     /// `None` if the column has no key.
-    fn rank(&self, index: usize, commented_titles: Option<&Row>) -> Option<Rank> {
+    fn rank(&self, index: usize, commented_titles: Option<&Row<'_>>) -> Option<Rank> {
         let keys: Vec<_> = self.keys_in(index).map(|key| (key, self.host_of(key))).collect();
         let mut classes: Vec<_> = keys.iter().map(|(key, host)| self.class_of(key, host)).collect();
         classes.sort_unstable();
@@ -160,7 +124,6 @@ impl Table<'_> {
         let url_class =
             if keys.iter().any(|(key, _)| key.contains('/')) { UrlClass::Whole } else { UrlClass::NamesWithPorts };
         Some(Rank {
-            is_full_of_keys: self.is_full_of_keys(index),
             wanted_urls: has_wanted_urls.then_some(url_class),
             usual_host,
             title,
@@ -171,7 +134,7 @@ impl Table<'_> {
 
     /// Whether most keys of a column are URLs that lack the path in their row.
     fn has_referrers(&self, index: usize) -> bool {
-        let is_referrer = |row: &&Row| row.fields.get(index).is_some_and(|url| has_other_path(row, url));
+        let is_referrer = |row: &&Row<'_>| has_other_path(row, row.field(index));
         self.sample.iter().filter(is_referrer).count() * 2 > self.keys_in(index).count()
     }
 
@@ -195,6 +158,12 @@ impl Table<'_> {
             _ => HostClass::PublicAddress,
         }
     }
+}
+
+/// Whether a row has a path that is not in this URL, which is then a referrer and not the URL of the request.
+fn has_other_path(row: &Row<'_>, url: &str) -> bool {
+    let paths = || row.fields.iter().flat_map(|field| field.split([' ', '"'])).filter(|word| word.starts_with('/'));
+    url.contains("://") && paths().next().is_some() && paths().all(|path| !url.contains(path))
 }
 
 impl TitleClass {

@@ -57,7 +57,7 @@ pub(super) struct Entries<'a> {
     pub(super) form: Form,
     context: Context,
     /// Whether U+FFFD may stand for bytes that are not UTF-8.
-    has_replaced_bytes: bool,
+    pub(super) has_replaced_bytes: bool,
     first_invalid_value: Option<FileError>,
     read: Tally,
     exceptions: Tally,

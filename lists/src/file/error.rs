@@ -95,41 +95,28 @@ pub enum FileError {
         table: String,
     },
     /// The part of the file that should show its columns has no row.
-    #[error("the file's beginning has no whole row that shows its columns; remove any long comments above the table")]
+    #[error(
+        "the file's beginning has no whole row that shows its columns; close any open quote, remove long comments above the table, \
+         and keep rows below 65,536 fields"
+    )]
     NoRows,
-    /// The selection of columns is malformed.
-    #[error("columns are given as KEY or KEY,VALUE, each a column name or a number from 1")]
-    InvalidColumns,
     /// A quoted field has no end.
     #[error("line {line}: a quote is never closed; check that the download is complete")]
     OpenQuote {
         /// The line in which the row begins, from 1.
         line: usize,
     },
-    /// A row of keys to look up has none.
-    #[error("line {line}: there is no key in the selected column; fill it in, or remove the row")]
+    /// A row of keys to look up cannot get a verdict.
+    #[error("line {line}: {problem}")]
     NoKey {
         /// The line in which the row begins, from 1.
         line: usize,
+        /// Why not.
+        problem: &'static str,
     },
-    /// The fields of a row of keys to look up are not in their usual columns.
-    #[error(
-        "line {line}: the key is not in the selected column, probably because an earlier field contains a space or a separator; \
-         write the keys to a file of their own first"
-    )]
-    ShiftedRow {
-        /// The line in which the row begins, from 1.
-        line: usize,
-    },
-    /// A row has a host to look up in a list of URLs, and more than one field that could be its path or its query.
-    #[error(
-        "line {line}: it is unclear which fields are the path and the query; write whole URLs to a file first, such as with \
-         awk '{{print $5 $8}}' if the hosts are in column 5 and the paths in column 8"
-    )]
-    UnclearUrl {
-        /// The line in which the row begins, from 1.
-        line: usize,
-    },
+    /// A file of keys to look up can be read in several ways. The text says how to choose one.
+    #[error("{0}")]
+    Ambiguous(&'static str),
     /// A value is not of the declared type.
     #[error("line {line}: {problem}")]
     Value {

@@ -63,11 +63,6 @@ pub(super) enum Finding {
     UnevenRow,
     LongRow,
     SplitAtBlanks,
-    TakenForTitles,
-    TakenForComment,
-    AboveTitles,
-    SplitUrl,
-    Unquoted,
 }
 
 /// How often each finding occurred in a file.
@@ -128,7 +123,7 @@ impl Finding {
                 }
             },
             Self::NotUtf8 => "skipped, since this is not valid UTF-8; save the file as UTF-8",
-            Self::LongLine => "skipped, since the line is longer than 1 MiB",
+            Self::LongLine => "skipped, since the line is longer than 1 MiB, or has over 65,536 fields",
             Self::OpenQuote => "skipped, since a quote is never closed",
             Self::NotAString => "skipped, since this item is not a valid string",
             Self::InvalidValue => "skipped, since its value does not fit --value-type",
@@ -185,11 +180,6 @@ impl Finding {
             Self::UnevenRow => "the row has a different number of fields than most, so its columns may be shifted",
             Self::LongRow => "a quoted field continues in the next line; if a quote is missing, rows are lost",
             Self::SplitAtBlanks => "the lines are split at spaces; if each whole line is a key, omit --column",
-            Self::TakenForTitles => "this is treated as the header row, and is not looked up",
-            Self::TakenForComment => "this is treated as a comment, and is not looked up",
-            Self::AboveTitles => "this is above the header row, and is not looked up",
-            Self::SplitUrl => "only the first column is looked up; if the whole line is one URL, use --format tsv",
-            Self::Unquoted => "quotes are not part of a key in a CSV file; if they should be, use --format tsv",
         }
     }
 }

@@ -5,10 +5,9 @@
 
 use std::net::Ipv4Addr;
 
-use super::{
-    row::{BLANKS, Row},
-    table::Table,
-};
+use silhouette_table::Row;
+
+use super::table::{Table, joined};
 use crate::{KeyKind, ranges::Range};
 
 /// Only this many columns are searched.
@@ -47,7 +46,7 @@ pub(super) struct RangeColumns<'a> {
 
 impl<'a> RangeColumns<'a> {
     pub(super) fn of(table: &'a Table<'a>, key: usize) -> Self {
-        let is_netmask = |field: &String| field.trim().parse().is_ok_and(|mask: Ipv4Addr| mask.octets()[0] == u8::MAX);
+        let is_netmask = |field: &str| field.trim().parse().is_ok_and(|mask: Ipv4Addr| mask.octets()[0] == u8::MAX);
         let ends = table.sample.iter().filter_map(|row| row.fields.get(key + 1)).filter(|end| table.is_typical(end));
         let has_ranges = table.kind == KeyKind::Ip && table.has_ranges_at(key);
         let has_netmasks = ends.clone().filter(|end| is_netmask(end)).count() * 2 > ends.count();
@@ -65,7 +64,7 @@ impl<'a> RangeColumns<'a> {
     }
 
     /// The range of a row, if the table has ranges. Otherwise the row counts as evidence.
-    pub(super) fn read(&mut self, row: &Row) -> Option<String> {
+    pub(super) fn read(&mut self, row: &Row<'_>) -> Option<String> {
         if !self.evidence.is_empty()
             && let Some(first) = Range::parse(row.fields[self.key].trim()).filter(|range| !range.is_several())
         {
@@ -85,7 +84,7 @@ impl<'a> RangeColumns<'a> {
         }
         let end = row.fields.get(self.key + 1).filter(|_| self.has_ranges)?;
         let mark = if !self.has_netmasks && end.trim() == "255.255.255.255" { '-' } else { ' ' };
-        row.joined(self.key, mark, self.key + 1)
+        joined(row, self.key, mark)
     }
 
     /// A warning if only one address of each range seems to have been read.
@@ -102,9 +101,9 @@ impl<'a> RangeColumns<'a> {
         let found = self.evidence.iter().find(|evidence| evidence.is_convincing(self.rows))?;
         let (first, other) = (self.key + 1, found.column + 1);
         let (what, program) = found.meaning.description_and_awk_program();
-        let separator = match self.table.separator {
-            BLANKS => String::new(),
-            separator => format!("-F '{}' ", separator.escape_ascii()),
+        let separator = match self.table.separator.character() {
+            ' ' => String::new(),
+            mark => format!("-F '{}' ", mark.escape_default()),
         };
         Some(format!(
             "column {other} looks like {what} of a range, but only the first address of each is read; for whole ranges, publish \

@@ -2,11 +2,11 @@
 
 use std::io::{self, Read};
 
-use silhouette_text::{InvalidBytes, MAX_LINE_BYTES, ReadProgress, TextReader, first_line};
+use silhouette_table::Columns;
+use silhouette_text::{MAX_LINE_BYTES, ReadProgress, TextReader, first_line};
 
 use super::{
     advice,
-    columns::Columns,
     document::refuse_documents,
     entries::Entries,
     error::FileError,
@@ -14,7 +14,6 @@ use super::{
     form::Form,
     json,
     range_columns::RangeColumns,
-    row::Row,
     selection::{RowKind, Selection},
     table::Table,
 };
@@ -28,7 +27,7 @@ pub(super) fn read(
 ) -> Result<FileSummary, FileError> {
     let kind = entries.kind;
     // Old lists have comments in Latin-1. A key or value with a replaced character is skipped.
-    let mut text = TextReader::new(content, InvalidBytes::Replace, on_progress)?;
+    let mut text = TextReader::new(content, on_progress)?;
     let beginning = text.peek()?.to_owned();
     refuse_documents(&beginning).map_err(|error| match error {
         FileError::JsonObjects => json::key_fields(&beginning, kind).unwrap_or(error),
@@ -63,8 +62,7 @@ fn read_lines(beginning: &str, text: &mut TextReader<'_>, mut entries: Entries<'
     }
     // A number after an address is dropped as a count, although it may be a prefix length.
     let mut ranges =
-        table.as_ref().filter(|_| kind == KeyKind::Ip).map(|table| (RangeColumns::of(table, 0), table.separator));
-    let mut row = Row::default();
+        table.as_ref().filter(|_| kind == KeyKind::Ip).map(|table| (RangeColumns::of(table, 0), table.splitter()));
     while entries.prepare_for(text)? {
         let (line, (content, length)) = (text.line(), first_line(text.peek()?));
         // If even the first line is too long, nothing shows that this is a list, and `consume` refuses it.
@@ -73,8 +71,8 @@ fn read_lines(beginning: &str, text: &mut TextReader<'_>, mut entries: Entries<'
             text.skip_line()?;
         } else {
             entries.add_line(Source { line, text: content })?;
-            if let Some((ranges, separator)) = &mut ranges
-                && row.read_sound(content, *separator).is_some()
+            if let Some((ranges, splitter)) = &mut ranges
+                && let Ok((row, _)) = splitter.row(content, line)
                 && !row.is_blank()
             {
                 ranges.read(&row);
@@ -101,31 +99,33 @@ fn read_table(
     entries: &mut Entries<'_>,
 ) -> Result<(), FileError> {
     let Some(mut selection) = Selection::of(table, columns, || table.describe())? else {
-        // Without a sound row, a quote below the comments must be open.
-        let has_quote = text.peek()?[table.comments.len()..].contains('"');
-        return if text.has_read_all() && !has_quote { Ok(()) } else { Err(FileError::NoRows) };
+        let is_empty = table.splitter().rows(table.body, 1).all(|row| row.is_ok());
+        return if text.has_read_all() && is_empty { Ok(()) } else { Err(FileError::NoRows) };
     };
-    let (key, mut row) = (selection.key, Row::default());
+    let key = selection.key;
     let mut ranges = RangeColumns::of(table, key);
     selection.value = selection.value.filter(|value| !ranges.has_ranges || *value != key + 1);
     let has_urls =
         table.kind == KeyKind::Url || table.most(|row| row.fields.get(key).is_some_and(|key| key.contains("://")));
 
-    while let Some(kind) = selection.next_row(text, &mut row)? {
-        entries.prepare_for(text)?;
-        let (line, whole) = (row.line, || row.fields.join(&char::from(table.separator).to_string()));
+    silhouette_text::lines(table.comments).try_for_each(|_| text.skip_line())?;
+    selection.for_each_row(text, |row, kind, has_replaced| {
+        entries.has_replaced_bytes = has_replaced;
+        let (line, whole) = (row.line, || row.fields.join(&table.separator.character().to_string()));
         match kind {
-            RowKind::BlankOrComment => {}
+            RowKind::Blank | RowKind::Comment => {}
             RowKind::AboveTitles | RowKind::Titles => entries.skip(Source { line, text: &whole() }),
             RowKind::Bad(finding) => entries.reject(finding, Source { line, text: &whole() }),
+            RowKind::CutOff => return Err(FileError::OpenQuote { line }),
             RowKind::Entry => {
-                let range = ranges.read(&row);
-                let source = Source { line, text: range.as_ref().unwrap_or(&row.fields[key]) };
-                selection.doubts(&row).for_each(|finding| entries.note(finding, source));
-                entries.add_field(source, selection.value.map(|index| row.fields[index].as_str()), has_urls)?;
+                let range = ranges.read(row);
+                let source = Source { line, text: range.as_deref().unwrap_or(row.field(key)) };
+                selection.doubts(row).for_each(|finding| entries.note(finding, source));
+                entries.add_field(source, selection.value.map(|index| row.field(index)), has_urls)?;
             }
         }
-    }
+        Ok(())
+    })?;
     entries.warn(ranges.warning());
     Ok(())
 }

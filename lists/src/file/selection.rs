@@ -1,14 +1,13 @@
 //! The selected columns of a table, and the one loop over its rows that publishers and readers share.
 
+use silhouette_table::{Column, Columns, Row, RowError};
 use silhouette_text::{MAX_LINE_BYTES, TextReader, first_line, lines};
 
 use super::{
-    columns::{Column, Columns},
     error::FileError,
     finding::Finding,
     key::is_key,
     line,
-    row::{BLANKS, Row, rows},
     table::{Table, is_comment},
 };
 use crate::KeyKind;
@@ -21,10 +20,10 @@ pub(super) struct Selection<'a> {
     pub(super) table: &'a Table<'a>,
     pub(super) key: usize,
     pub(super) value: Option<usize>,
-    /// The line of the titles, or 0.
-    titles_line: usize,
+    /// The row of the titles. Its line is 0 if it is a comment.
+    pub(super) titles: Option<Row<'a>>,
     /// The line of a first row that looks like titles, although no selected column is named in it.
-    pub(super) guessed_titles_line: Option<usize>,
+    guessed_titles_line: Option<usize>,
 }
 
 /// What a row of a table is.
@@ -32,10 +31,13 @@ pub(super) struct Selection<'a> {
 pub(super) enum RowKind {
     /// It has all selected columns, and its key is not blank.
     Entry,
-    BlankOrComment,
+    Blank,
+    Comment,
     AboveTitles,
     Titles,
     Bad(Finding),
+    /// It has an open quote, and no whole rows follow.
+    CutOff,
 }
 
 impl<'a> Selection<'a> {
@@ -46,9 +48,9 @@ impl<'a> Selection<'a> {
         describe: impl Fn() -> String,
     ) -> Result<Option<Self>, FileError> {
         let Some(first) = table.first_row() else { return Ok(None) };
-        let selected = || [Some(&columns.key), columns.value.as_ref()].into_iter().flatten();
-        let names =
-            |row: &Row| selected().any(|column| matches!(column, Column::Title(it) if row.position(it).is_some()));
+        let names = |row: &Row<'_>| {
+            columns.iter().any(|column| matches!(column, Column::Title(title) if row.position(title).is_some()))
+        };
         let titles = Some(first.clone()).filter(names).or_else(|| table.commented_titles().filter(names));
         let index = |column: &Column| {
             let index = match column {
@@ -61,57 +63,59 @@ impl<'a> Selection<'a> {
         let guessed_title = first.fields.get(key).filter(|_| titles.is_none() && table.has_titles());
         // Titles that were not named are skipped only if they cannot be an entry.
         let skipped = guessed_title.filter(|title| !is_key(table.kind, title.trim())).map(|_| first);
-        let titles_line = titles.as_ref().or(skipped).map_or(0, |titles| titles.line);
-        Ok(Some(Self { table, key, value, titles_line, guessed_titles_line: guessed_title.map(|_| first.line) }))
+        let guessed_titles_line = guessed_title.map(|_| first.line);
+        Ok(Some(Self { table, key, value, titles: titles.or(skipped.cloned()), guessed_titles_line }))
     }
 
-    /// Selects a column of keys by its position. `titles_line` is 0 if there are no titles.
-    pub(super) const fn at(table: &'a Table<'a>, key: usize, titles_line: usize) -> Self {
-        Self { table, key, value: None, titles_line, guessed_titles_line: None }
-    }
-
-    /// Reads the next row of the text that begins with this table. A line that cannot be split becomes the row's only field.
-    pub(super) fn next_row(&self, text: &mut TextReader<'_>, row: &mut Row) -> Result<Option<RowKind>, FileError> {
-        if text.line() == 1 {
-            lines(self.table.comments).try_for_each(|_| text.skip_line())?;
+    /// Reads the rest of the text. A line that cannot be split becomes its row's only field. `visit` also learns whether U+FFFD may
+    /// stand for invalid bytes.
+    pub(super) fn for_each_row(
+        &self,
+        text: &mut TextReader<'_>,
+        mut visit: impl FnMut(&Row<'_>, RowKind, bool) -> Result<(), FileError>,
+    ) -> Result<(), FileError> {
+        let mut splitter = self.table.splitter();
+        while !text.peek()?.is_empty() {
+            let (line, has_replaced, rest) = (text.line(), text.has_replaced(), text.peek()?);
+            let kind = match splitter.row(rest, line) {
+                Ok((row, length @ ..=MAX_LINE_BYTES)) => {
+                    visit(&row, self.kind_of(&row), has_replaced)?;
+                    text.consume(length)?;
+                    continue;
+                }
+                Err(RowError::TooWide(_)) => RowKind::Bad(Finding::LongLine),
+                _ if first_line(rest).1 > MAX_LINE_BYTES => RowKind::Bad(Finding::LongLine),
+                _ if self.has_further_rows(rest) => RowKind::Bad(Finding::OpenQuote),
+                _ => RowKind::CutOff,
+            };
+            visit(&Row { line, fields: vec![first_line(rest).0.into()], line_breaks: 0 }, kind, has_replaced)?;
+            text.skip_line()?;
         }
-        row.line = text.line();
-        let rest = text.peek()?;
-        let finding = match row.read_sound(rest, self.table.separator) {
-            Some(0) => return Ok(None),
-            Some(length @ ..=MAX_LINE_BYTES) => {
-                text.consume(length)?;
-                return Ok(Some(self.kind_of(row)));
-            }
-            _ if first_line(rest).1 > MAX_LINE_BYTES => Finding::LongLine,
-            _ if self.has_further_rows(rest) => Finding::OpenQuote,
-            _ => return Err(FileError::OpenQuote { line: row.line }),
-        };
-        row.fields = vec![first_line(rest).0.to_owned()];
-        text.skip_line()?;
-        Ok(Some(RowKind::Bad(finding)))
+        Ok(())
     }
 
     /// Whether most lines after the first are whole rows with valid keys, and not the prose of a quoted field.
     fn has_further_rows(&self, text: &str) -> bool {
-        let Table { kind, separator, width, .. } = *self.table;
-        let is_whole = |row: Row| {
-            row.fields.len() == width && row.fields.get(self.key).is_some_and(|key| is_key(kind, key.trim()))
-        };
+        let (kind, mut splitter) = (self.table.kind, self.table.splitter());
+        let is_whole =
+            |(row, _): (Row<'_>, _)| row.fields.len() == self.table.width && is_key(kind, row.field(self.key).trim());
         let further =
             lines(text).skip(1).take(LINES_AFTER_OPEN_QUOTE).filter(|text| !text.is_empty() && !is_comment(kind, text));
-        let (whole, others): (Vec<_>, Vec<_>) = further.partition(|text| rows(text, 0, separator).any(is_whole));
+        let (whole, others): (Vec<_>, Vec<_>) = further.partition(|text| splitter.row(text, 0).is_ok_and(is_whole));
         whole.len() > others.len()
     }
 
-    fn kind_of(&self, row: &Row) -> RowKind {
-        let Table { kind, width, .. } = *self.table;
+    fn kind_of(&self, row: &Row<'_>) -> RowKind {
+        let titles_line = self.titles.as_ref().map_or(0, |titles| titles.line);
         // A full row of `text` is an entry, whatever it begins with.
-        if row.is_blank() || is_comment(kind, &row.fields[0]) && (kind != KeyKind::Text || row.fields.len() != width) {
-            RowKind::BlankOrComment
-        } else if row.line < self.titles_line {
+        let is_full = self.table.kind == KeyKind::Text && row.fields.len() == self.table.width;
+        if row.is_blank() {
+            RowKind::Blank
+        } else if is_comment(self.table.kind, row.field(0)) && !is_full {
+            RowKind::Comment
+        } else if row.line < titles_line {
             RowKind::AboveTitles
-        } else if row.line == self.titles_line {
+        } else if row.line == titles_line {
             RowKind::Titles
         } else if row.fields.len() <= self.key.max(self.value.unwrap_or(0))
             || line::trim(&row.fields[self.key]).is_empty()
@@ -123,8 +127,8 @@ impl<'a> Selection<'a> {
     }
 
     /// Why the entry of a row may be misread.
-    pub(super) fn doubts(&self, row: &Row) -> impl Iterator<Item = Finding> + use<> {
-        let (is_split_at_blanks, is_text) = (self.table.separator == BLANKS, self.table.kind == KeyKind::Text);
+    pub(super) fn doubts(&self, row: &Row<'_>) -> impl Iterator<Item = Finding> + use<> {
+        let (is_split_at_blanks, is_text) = (self.table.separator.is_blank(), self.table.kind == KeyKind::Text);
         let is_uneven =
             row.fields.len() != self.table.width && (!is_split_at_blanks || is_text || self.value.is_some());
         [

@@ -1,28 +1,17 @@
-//! Finds the separator and the titles in the beginning of a table.
+//! Chooses the separator and finds the titles in the beginning of a table, by where its keys are.
 
-use silhouette_text::first_line;
+use std::{borrow::Cow, cmp::Reverse, ops::Deref};
 
-use super::{
-    finding::excerpt,
-    key::is_key,
-    line,
-    row::{BLANKS, Row, rows, sound_rows},
-};
+use silhouette_table::{Row, SAMPLE_ROWS, Separator, Splitter, declared_separator};
+
+use super::{finding::excerpt, key::is_key, line};
 use crate::{
     KeyKind,
     ranges::{self, Range},
 };
 
-/// How many rows show the separator and the number of columns.
-pub(super) const SAMPLE_ROWS: usize = 100;
-/// How many bytes of each such row count.
-const SAMPLE_ROW_BYTES: usize = 1 << 16;
-/// The sample ends early after this many fields. Each costs memory, even if it is empty.
-const SAMPLE_FIELDS: usize = 1 << 17;
 /// The most columns that a message lists.
 const SHOWN_COLUMNS: usize = 20;
-/// Stands for no separator: ASCII's unit separator, which lists do not contain.
-pub(super) const ONE_COLUMN: u8 = 0x1f;
 /// What precedes the titles in a comment of Zeek's logs, and of those in the W3C's format.
 const TITLE_DIRECTIVES: [&str; 2] = ["fields\t", "Fields: "];
 /// Usual titles of columns.
@@ -51,82 +40,52 @@ const TITLES: [&str; 22] = [
     "word",
 ];
 
-/// The beginning of a text, seen as a table.
+/// The beginning of a text, seen as a table with keys of one kind.
 #[derive(Debug, Clone)]
 pub(super) struct Table<'a> {
     pub(super) kind: KeyKind,
-    /// The lines above the first row.
-    pub(super) comments: &'a str,
-    /// The text from the first row on.
-    body: &'a str,
-    pub(super) separator: u8,
-    /// The first rows, without blank ones and comments.
-    pub(super) sample: Vec<Row>,
-    /// The usual number of fields.
-    pub(super) width: usize,
+    reading: silhouette_table::Table<'a>,
+}
+
+impl<'a> Deref for Table<'a> {
+    type Target = silhouette_table::Table<'a>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.reading
+    }
 }
 
 impl<'a> Table<'a> {
     /// Finds the separator that divides the first rows most evenly. Without one, the table has a single column.
     pub(super) fn detect(text: &'a str, kind: KeyKind) -> Self {
-        let named = silhouette_text::named_separator(text);
-        let is_above = |line: &str| {
-            line.trim().is_empty()
-                || is_comment(kind, line)
-                || named.is_some() && line.starts_with(silhouette_text::NAMED_SEPARATOR)
-        };
-        let (mut body, mut line) = (text, 1);
-        while let (first, length @ 1..) = first_line(body)
-            && is_above(first)
-        {
-            (body, line) = (&body[length..], line + 1);
+        let is_comment = |line: &str| is_comment(kind, line);
+        let with = |separator| Self { kind, reading: silhouette_table::Table::new(text, separator, is_comment) };
+        if let Some(separator) = declared_separator(text) {
+            return with(separator);
         }
-        let comments = &text[..text.len() - body.len()];
-        let with = |separator| {
-            let mut fields = 0;
-            let rows = sound_rows(body, line, separator, SAMPLE_ROW_BYTES).take_while(|row| {
-                fields += row.fields.len();
-                fields <= SAMPLE_FIELDS
-            });
-            let rows = rows.filter(|row| !row.is_blank() && !is_comment(kind, &row.fields[0]));
-            let mut table =
-                Self { kind, comments, body, separator, sample: rows.take(SAMPLE_ROWS).collect(), width: 1 };
-            let widths = table.sample.iter().map(|row| row.fields.len());
-            table.width = widths.max_by_key(|&width| (table.rows_of_width(width), width)).unwrap_or(1);
-            table
+        // Between tabs and semicolons, commas are often part of a field.
+        let marks: &[u8] = if kind == KeyKind::Hex { b":|,;\t" } else { b"|,;\t" };
+        let readings = silhouette_table::Table::readings(text, marks, is_comment).into_iter();
+        let divided = readings.map(|reading| Self { kind, reading }).filter(|table| !table.splits_urls());
+        let words = || match kind {
+            // A single title above them shows that the words are one key.
+            KeyKind::Text => {
+                Some(with(Separator::Blanks)).filter(|it| it.is_divided() && it.sample[0].fields.len() > 1)
+            }
+            _ => Some(with(Separator::LogBlanks)).filter(|table| table.is_divided()),
         };
-        let is_divided = |table: &Self| table.width > 1 && table.most(|row| row.fields.len() > 1);
-        // The last with keys wins a tie: between tabs and semicolons, commas are often part of a field.
-        let separators: &[u8] = if kind == KeyKind::Hex { b":|,;\t" } else { b"|,;\t" };
-        let divided = separators.iter().copied().map(with).filter(|table| is_divided(table) && !table.splits_urls());
-        let words = || Some(with(BLANKS)).filter(|table| is_divided(table) && table.has_blanks_between_columns());
-        match (named, divided.max_by_key(|table| (table.rows_of_width(table.width), table.key_column().is_some()))) {
-            (Some(separator), _) => with(separator),
+        match divided.min_by_key(|table| (Reverse(table.evenness()), table.key_column().is_none())) {
             // In a web server's log, the names of browsers have commas and semicolons.
-            (None, Some(table)) if kind != KeyKind::Text && table.key_column().is_none() => {
+            Some(table) if kind != KeyKind::Text && table.key_column().is_none() => {
                 words().filter(|words| words.is_log() && words.key_column().is_some()).unwrap_or(table)
             }
-            (None, table) => table.or_else(words).unwrap_or_else(|| with(ONE_COLUMN)),
+            table => table.or_else(words).unwrap_or_else(|| with(Separator::NONE)),
         }
-    }
-
-    /// Whether blanks separate columns rather than the words of one key, which may be quoted or have a title.
-    fn has_blanks_between_columns(&self) -> bool {
-        let first = self.sample.first().map_or(&[][..], |row| &row.fields);
-        self.kind != KeyKind::Text || first.len() > 1 && !first[0].starts_with('"')
-    }
-
-    pub(super) fn rows_of_width(&self, width: usize) -> usize {
-        self.sample.iter().filter(|row| row.fields.len() == width).count()
-    }
-
-    pub(super) fn most(&self, holds: impl Fn(&Row) -> bool) -> bool {
-        self.sample.iter().filter(|row| holds(row)).count() * 2 > self.sample.len()
     }
 
     /// Whether the text seems to have several columns. Words count as such only before or after a number.
     pub(super) fn has_columns(&self) -> bool {
-        let may_be_words = self.separator == BLANKS && self.kind == KeyKind::Text;
+        let may_be_words = self.separator == Separator::Blanks;
         self.sample.len() > 1
             && self.most(|row| row.filled() > 1 && (!may_be_words || row.fields.iter().any(|field| is_number(field))))
     }
@@ -136,25 +95,26 @@ impl<'a> Table<'a> {
         let mut lines = silhouette_text::lines(self.body).take(SAMPLE_ROWS).filter(|line| !line.trim().is_empty());
         // URLs may contain every separator, but then not all of them do.
         let is_whole_url =
-            |row: &Row| self.kind == KeyKind::Url && matches!(&row.fields[..], [url] if self.is_typical(url));
-        b",;|".contains(&self.separator)
+            |row: &Row<'_>| self.kind == KeyKind::Url && matches!(&row.fields[..], [url] if self.is_typical(url));
+        ",;|".contains(self.separator.character())
             && !self.sample.iter().any(is_whole_url)
-            && lines.all(|text| line::without_comment(text).contains(char::from(self.separator)) || !text.contains(' '))
+            && lines.all(|text| line::without_comment(text).contains(self.separator.character()) || !text.contains(' '))
     }
 
     /// Whether the separators of a row may instead be part of one URL.
-    pub(super) fn may_be_one_url(&self, row: &Row) -> bool {
+    fn may_be_one_url(&self, row: &Row<'_>) -> bool {
         let is_url = |text: String| !text.contains(' ') && self.is_typical(&text);
         self.kind == KeyKind::Url
-            && b",;|".contains(&self.separator)
+            && ",;|".contains(self.separator.character())
             && row.filled() > 1
-            && is_url(row.fields.join(&char::from(self.separator).to_string()))
+            && is_url(row.fields.join(&self.separator.character().to_string()))
     }
 
     /// Whether the separator only occurs within URLs: below a single title, or as a semicolon before a parameter.
     fn splits_urls(&self) -> bool {
         let has_one_title = self.sample.first().is_some_and(|first| matches!(&first.fields[..], [it] if is_title(it)));
-        let has_parameter = |row: &Row| self.separator == b';' && row.fields[1..].iter().any(|it| it.contains('='));
+        let has_parameter =
+            |row: &Row<'_>| self.separator.character() == ';' && row.fields[1..].iter().any(|it| it.contains('='));
         let mut divided = self.sample.iter().filter(|row| row.fields.len() > 1);
         divided.all(|row| self.may_be_one_url(row) && (has_one_title || has_parameter(row)))
     }
@@ -177,9 +137,10 @@ impl<'a> Table<'a> {
 
     /// Whether a column and the next have the first and the last address of a range, or an address and its netmask.
     pub(super) fn has_ranges_at(&self, index: usize) -> bool {
-        let has_address = |row: &&Row| row.fields.get(index).is_some_and(|field| Range::parse(field.trim()).is_some());
+        let has_address =
+            |row: &&Row<'_>| row.fields.get(index).is_some_and(|field| Range::parse(field.trim()).is_some());
         let rows = self.sample.iter().filter(has_address);
-        let ranges: Vec<_> = rows.clone().filter_map(|row| Range::parse(&row.joined(index, ' ', index + 1)?)).collect();
+        let ranges: Vec<_> = rows.clone().filter_map(|row| Range::parse(&joined(row, index, ' ')?)).collect();
         // In a log, the sources may all be lower than the destinations. But such ranges overlap.
         let overlaps = ranges.windows(2).filter(|pair| pair[0].overlaps(pair[1])).count();
         ranges.len() * 3 >= rows.count() * 2 && overlaps * 2 <= ranges.len() && ranges.iter().any(|it| it.is_several())
@@ -190,23 +151,16 @@ impl<'a> Table<'a> {
         self.most(|row| line::is_number(&row.fields[0]))
     }
 
-    /// The first row of the table itself, below any caption.
-    pub(super) fn first_row(&self) -> Option<&Row> {
-        self.sample.iter().find(|row| row.filled() > 1 || self.width == 1).or(self.sample.first())
-    }
-
     /// The last comment above the table that has a field for each column.
-    pub(super) fn commented_titles(&self) -> Option<Row> {
-        let row = |comment: &str| {
+    pub(super) fn commented_titles(&self) -> Option<Row<'a>> {
+        let row = |comment: &'a str| {
             let text = comment.trim_start_matches(['#', '!', ';', '/', ' ']);
             let text = TITLE_DIRECTIVES.iter().find_map(|directive| text.strip_prefix(directive)).unwrap_or(text);
             // CloudFront separates its titles with spaces, and its fields with tabs.
-            let separator = if comment.starts_with("#Fields: ") && !text.contains('\t') && self.separator == b'\t' {
-                BLANKS
-            } else {
-                self.separator
-            };
-            let row = rows(text, 0, separator).next();
+            let is_spaced =
+                comment.starts_with("#Fields: ") && !text.contains('\t') && self.separator.character() == '\t';
+            let separator = if is_spaced { Separator::LogBlanks } else { self.separator };
+            let row = Splitter::new(separator).row(text, 0).ok().map(|(row, _)| row);
             row.filter(|row| row.fields.len() == self.width && row.filled() > 0)
         };
         self.comments.rsplit(['\r', '\n']).find_map(row)
@@ -225,7 +179,7 @@ impl<'a> Table<'a> {
                     .iter()
                     .any(|row| row.line > first.line && row.fields.get(index).is_some_and(|it| is_title(it)))
         };
-        let stands_out = |(index, field): (usize, &String)| {
+        let stands_out = |(index, field): (usize, &Cow<'_, str>)| {
             is_title(field) && !is_type(index)
                 || key_column == Some(index) && !is_key(self.kind, field.trim())
                 || field.contains(char::is_alphabetic)
@@ -235,7 +189,7 @@ impl<'a> Table<'a> {
     }
 
     /// The row with the titles, which is the first one or a comment above it.
-    pub(super) fn titles(&self) -> Option<Row> {
+    pub(super) fn titles(&self) -> Option<Row<'a>> {
         if self.has_titles() { self.first_row().cloned() } else { self.commented_titles() }
     }
 
@@ -259,10 +213,15 @@ impl<'a> Table<'a> {
     }
 }
 
-/// Whether a line of a table is a comment. `#hashtag` may be a key of `text`, and `;a` a row with an empty field.
+/// Whether a line of a table is a comment. `;a` may be a row with an empty field.
 pub(super) fn is_comment(kind: KeyKind, text: &str) -> bool {
-    let is_certain = matches!(text.as_bytes(), [b'#' | b';'] | [b'#' | b';', b' ', ..] | [b'#', b'#', ..]);
-    is_certain || kind != KeyKind::Text && line::is_comment(line::trim(text)) && !text.starts_with(';')
+    silhouette_table::is_comment(text)
+        || kind != KeyKind::Text && line::is_comment(line::trim(text)) && !text.starts_with(';')
+}
+
+/// A field and the next with a mark between them, as a range of addresses is written.
+pub(super) fn joined(row: &Row<'_>, column: usize, mark: char) -> Option<String> {
+    Some(format!("{}{mark}{}", row.field(column).trim(), row.fields.get(column + 1)?.trim()))
 }
 
 /// Whether a text is a usual title of a column.

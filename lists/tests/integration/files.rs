@@ -27,7 +27,7 @@ const HASHES: &str = "00112233445566778899AABBCCDDEEFF:38\r\nFFEEDDCCBBAA9988776
 
 /// Reads a file; an empty `columns` selects none.
 fn try_read(content: impl AsRef<[u8]>, kind: KeyKind, columns: &str) -> Result<ListFile, FileError> {
-    let columns = (!columns.is_empty()).then(|| columns.parse::<Columns>()).transpose()?;
+    let columns = (!columns.is_empty()).then(|| columns.parse::<Columns>().expect(columns));
     read_file(content.as_ref(), kind, columns.as_ref(), |value| Ok(value.into()))
 }
 

@@ -14,7 +14,7 @@ pub(crate) fn try_read(kind: KeyKind, allowlist: &[u8], sources: &[(&[u8], &str)
         Allowlist::seeded(kind, next_seed()).map_err(FileError::Random)?.read_file(allowlist, None, |_| Ok(()))?;
     let (mut builder, mut warnings) = (allowlist.into_builder(), summary.warnings);
     for (content, columns) in sources {
-        let columns = (!columns.is_empty()).then(|| columns.parse::<Columns>()).transpose()?;
+        let columns = (!columns.is_empty()).then(|| columns.parse::<Columns>().expect(columns));
         let summary;
         (builder, summary) = builder.read_file(*content, columns.as_ref(), |value| Ok(value.into()), |_| Ok(()))?;
         warnings.extend(summary.warnings);

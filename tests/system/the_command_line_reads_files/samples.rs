@@ -1,4 +1,4 @@
-//! Each file in `pairs/` gives the answer that `ANSWERS.json` records.
+//! Each file in `pairs/` and `pairs-2/` gives the answer that `ANSWERS.json` records.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -54,9 +54,41 @@ async fn every_sample_gives_its_recorded_answer() -> Result<()> {
         control.run(&["round", "wait", name]).await?.succeeded()?;
         let outcome = run_with_sample(&control, &["get", name], &path, answer).await?;
         let messages = without_wait_notice(&outcome.stderr);
-        let is_found = &as_object(&outcome.document()?) == pairs;
-        let is_explained = answer["job"] == "look up" && messages.contains("--column");
+        let is_explained = answer["job"] == "look up" && outcome.code == super::USAGE && messages.contains("--column");
+        let is_found = outcome.code == 0 && &as_object(&outcome.document()?) == pairs;
         ensure!(if is_found { messages.is_empty() } else { is_explained }, "{name}: {messages}");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_sample_is_published_with_a_wrong_separator() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("system/the_command_line_reads_files/pairs-2");
+    let answers: Value = serde_json::from_slice(&fs::read(folder.join("ANSWERS.json"))?)?;
+    let control = cluster.control();
+    for (name, answer) in answers["files"].as_object().context("there are no samples")? {
+        let kind = answer["valueType"].as_str().context("a sample has no type")?;
+        control.run(&["round", "start", name, "--workers=1", "--plain", "--value-type", kind]).await?.succeeded()?;
+        let published =
+            run_with_sample(&control, &["publish", name, "--worker=w0"], &folder.join(name), answer).await?;
+        if published.code == super::USAGE && answer["job"] == "publish or refuse" {
+            continue;
+        }
+        published.succeeded().context(name.clone())?;
+        control.run(&["round", "wait", name]).await?.succeeded()?;
+        let mut expected = Vec::new();
+        for (key, value) in answer["pairs"].as_object().context("a sample has no pairs")? {
+            // A document is recorded as its text, since parsing would round it.
+            let written = value.as_str().filter(|_| kind == "json").map_or_else(|| value.to_string(), str::to_owned);
+            expected.push(format!("{{\"key\":{},\"value\":{written}}}", json!(key)));
+        }
+        let listed = control.run(&["round", "pairs", name]).await?.stdout;
+        ensure!(
+            listed.lines().count() == expected.len() && expected.iter().all(|line| listed.contains(line)),
+            "{name}: {listed}"
+        );
     }
     cluster.passed();
     Ok(())

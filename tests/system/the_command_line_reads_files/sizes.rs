@@ -25,23 +25,30 @@ async fn run_within(mebibytes: u64, folder: &Path, endpoint: &str, line: &str) -
 async fn every_command_refuses_a_huge_file_or_an_endless_pipe_and_names_its_limit() -> Result<()> {
     const OF_MEMORY: &str = "limit of 80 MiB, which is half of the memory";
     const OF_SETTINGS: &str = "limit of 64 MiB for tokens";
+    const OF_LINES: &str = "line 1 exceeds the limit of 16 MiB";
     needs!(Need::Linux, Need::Program("gzip"));
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let (folder, endpoint) = (cluster.folder(), cluster.node(0).addresses().client.to_string());
     File::create(folder.join("huge"))?.set_len(4_000_000_000)?;
+    std::fs::write(folder.join("commas.csv"), ",".repeat(1_000_000) + "a\n")?;
     let preparation = "head -c 1M /dev/zero | gzip >1.gz && for i in $(seq 300); do cat 1.gz; done >bomb.gz && \
                        printf 'a b\\n' >edges && printf 'a\\nb\\n' >vertices && \
+                       silhouettectl round start started --workers 1 && \
                        silhouettectl series keygen key >/dev/null && silhouettectl certificates create node-1";
     run_within(160, folder, &endpoint, preparation).await?.succeeded()?;
     for (line, expected) in [
         ("silhouettectl round publish r --worker w --from huge", OF_MEMORY),
-        ("silhouettectl round publish r --worker w --from /dev/zero", "series publish --keys"),
-        ("silhouettectl round publish r --worker w --from bomb.gz", OF_MEMORY),
+        ("silhouettectl round publish r --worker w --from /dev/zero", OF_LINES),
+        ("yes '[' | tr -d '\\n' | silhouettectl round publish r --worker w --from -", "series publish --keys"),
+        ("silhouettectl round publish started --worker w --from commas.csv", "limit of 65536 fields"),
+        ("silhouettectl series publish s --keys text --from commas.csv --column 1", "65,536 fields"),
+        ("silhouette-graph degrees commas.csv --epsilon 1", "fields, which follows from the memory"),
+        ("silhouettectl round publish r --worker w --from bomb.gz", OF_LINES),
         ("yes | silhouettectl round get r --from -", OF_MEMORY),
         ("silhouettectl series publish s --from huge", "add --keys"),
         ("yes | silhouettectl series publish s --from -", OF_MEMORY),
-        ("silhouettectl series publish s --keys hex --from /dev/zero", "longer than 1 MiB"),
-        ("silhouettectl series get s --from bomb.gz", OF_MEMORY),
+        ("yes | tr -d '\\n' | silhouettectl series publish s --keys hex --from -", "longer than 1 MiB"),
+        ("silhouettectl series get s --from bomb.gz", OF_LINES),
         ("yes | silhouettectl series check s --public-key $(silhouettectl series public-key key) --from -", OF_MEMORY),
         ("silhouettectl series publish s --from-url-file /dev/zero", OF_SETTINGS),
         ("silhouettectl series publish s --from http://$SILHOUETTECTL_ENDPOINTS/ --http-header-file huge", OF_SETTINGS),
@@ -71,7 +78,7 @@ mod long {
         needs!(Need::Linux);
         let cluster = Cluster::of(1, Configuration::short_times()).await?;
         let endpoint = cluster.node(0).addresses().client.to_string();
-        let run = async |line| run_within(2_048, cluster.folder(), &endpoint, line).await;
+        let run = async |line| run_within(1_024, cluster.folder(), &endpoint, line).await;
         run("silhouettectl round start r --workers 1 --max-pairs 1000").await?.succeeded()?;
         for (line, limit, reason) in [
             ("seq inf | sed 's/$/\\t1/' | silhouettectl round publish r --worker w --from -", "1000", "TOO_MANY_PAIRS"),

@@ -64,7 +64,7 @@ fn read_key(key: &RawValue) -> Option<Vec<u8>> {
         // Read as bytes, a string with half of a surrogate pair gets a verdict of its own and does not fail the others.
         serde_json::from_str::<Bytes>(key.get()).ok().map(Vec::from)
     } else {
-        base64_object(&serde_json::from_str(key.get()).ok()?)
+        base64_object(key.get()).map(Vec::from)
     }
 }
 

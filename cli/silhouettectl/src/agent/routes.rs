@@ -252,7 +252,7 @@ async fn read_body(mut body: Incoming) -> Result<Vec<u8>, ApiError> {
 
 fn respond_with_json(status: StatusCode, document: &impl Serialize) -> Response {
     let text = serde_json::to_string(document).expect("all names in these documents are strings");
-    respond(status, JSON, silhouette_text::printable_json(&text) + "\n")
+    respond(status, JSON, silhouette_text::printable_json(text) + "\n")
 }
 
 fn respond(status: StatusCode, content_type: &'static str, body: impl Into<Bytes>) -> Response {

@@ -29,13 +29,6 @@ pub(crate) enum InputError {
     /// The file of `--from-url-file` does not have one URL.
     #[error("--from-url-file: {0}")]
     UrlFile(String),
-    /// The download is an archive, which a scheduled job has no way to unpack.
-    #[error(
-        "{0}: this is an archive, or is compressed with something other than gzip; use the URL of the feed's plain or \
-         gzipped edition, such as .txt or .csv.gz, or else unpack and publish it with a script of your own (see \
-         docs/guides/list-files.md)"
-    )]
-    DownloadedArchive(Box<SecretUrl>),
     /// The content is not text.
     #[error("{source_name}: {cause}{advice}")]
     NotText {
@@ -87,15 +80,5 @@ impl InputError {
     /// Whether the same input may be valid with another type of values.
     pub(crate) fn is_about_a_value(&self) -> bool {
         matches!(self, Self::Malformed { problem, .. } if problem.is_about_a_value())
-    }
-
-    /// Adds this advice if the error has none, and selecting columns may help.
-    pub(super) fn or_advice_on_columns(mut self, on_columns: &'static str) -> Self {
-        if let Self::Malformed { problem, advice: advice @ "", .. } = &mut self
-            && problem.is_about_columns()
-        {
-            *advice = on_columns;
-        }
-        self
     }
 }

@@ -14,10 +14,12 @@ pub(crate) enum Format {
     /// JSON objects {"key": .., "value": ..}, one per line or in an array; non-text bytes are {"base64": ".."}
     #[value(alias = "json", alias = "ndjson")]
     Jsonl,
+    /// Each whole line is a key, whatever it contains
+    Lines,
 }
 
 /// The flags for the format of input.
-#[derive(Debug, Clone, Copy, Args)]
+#[derive(Debug, Clone, Copy, Default, Args)]
 pub(crate) struct Layout {
     /// Format of the input [default: detected from the file name or the content]
     #[arg(long, value_name = "FORMAT", value_enum)]
@@ -25,6 +27,17 @@ pub(crate) struct Layout {
     /// The first line has the column names. If there are more than two columns, those named `key` and `value` are read
     #[arg(long)]
     pub(crate) header: bool,
+    /// The first line is data, even if it looks like column names
+    #[arg(long, conflicts_with = "header")]
+    pub(crate) no_header: bool,
+}
+
+/// What the flags say about the first line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Header {
+    Present,
+    Absent,
+    Unknown,
 }
 
 impl Format {
@@ -46,8 +59,17 @@ pub(super) fn extension(path: &Path) -> Option<String> {
 }
 
 impl Layout {
-    /// Whether any bytes are accepted, even if they are not text: only if `--format tsv` was given explicitly.
-    pub(super) fn takes_any_bytes(self) -> bool {
-        self.format == Some(Format::Tsv)
+    pub(super) const fn header(self) -> Header {
+        match (self.header, self.no_header) {
+            (true, _) => Header::Present,
+            (_, true) => Header::Absent,
+            _ => Header::Unknown,
+        }
+    }
+
+    /// Why the flags contradict each other or the format that the file name implies, if they do.
+    pub(crate) fn contradiction(self, implied: Option<Format>) -> Option<&'static str> {
+        let format = self.format.or(implied);
+        (self.header && format == Some(Format::Jsonl)).then_some("JSON has no header row; omit --header")
     }
 }

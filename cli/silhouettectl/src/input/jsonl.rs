@@ -3,20 +3,22 @@
 //! A key is a string, a whole number (taken as written), or `{"base64": ".."}` for bytes that are not text. The form of
 //! a value depends on its type.
 
+use std::borrow::Cow;
+
 use serde::Deserialize;
-use serde_json::{Deserializer, Value, error::Category, value::RawValue};
+use serde_json::{Deserializer, error::Category, value::RawValue};
 use silhouette_text::{LineNumbers, lines};
 
 use super::{
-    items::{Pair, Read},
+    items::Read,
     problem::{LocatedProblem, Place, Problem},
 };
-use crate::value_type::{Notation as _, ValueType, base64_object, offset};
+use crate::value_type::{Notation as _, ValueType, base64_object, json_string, offset};
 
 /// With more, the file is probably in another format. The bound also limits the time, since finding a place reads all text before it.
 const MAX_BAD_ELEMENTS: usize = 100;
 
-type KeyOrProblem = Result<Vec<u8>, LocatedProblem>;
+type KeyOrProblem<'a> = Result<Cow<'a, [u8]>, LocatedProblem>;
 
 /// A pair. Its parts are kept as written, so that numbers keep all their digits.
 #[derive(Deserialize)]
@@ -24,8 +26,13 @@ type KeyOrProblem = Result<Vec<u8>, LocatedProblem>;
 struct Object<'a> {
     #[serde(borrow)]
     key: &'a RawValue,
-    #[serde(borrow)]
+    #[serde(borrow, default, deserialize_with = "even_if_null")]
     value: Option<&'a RawValue>,
+}
+
+/// `null` is a value of the type `json`.
+fn even_if_null<'a, D: serde::Deserializer<'a>>(deserializer: D) -> Result<Option<&'a RawValue>, D::Error> {
+    Deserialize::deserialize(deserializer).map(Some)
 }
 
 /// Whether a text begins like a JSON object or array.
@@ -33,28 +40,34 @@ pub(super) fn begins(text: &str) -> bool {
     text.trim_start().starts_with(['[', '{'])
 }
 
-/// Reads pairs.
-pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
-    let pair = |(line, element): (usize, &str)| {
+/// Reads pairs. Without a type, it reads only keys: those of objects, with or without a value, or plain strings.
+pub(super) fn read(text: &str, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
+    let mut read = Read { has_closing_marks: true, ..Read::sized_for(text) };
+    for (line, element) in elements(text)? {
+        let Some(kind) = values else {
+            read.pairs.push(line, &key_of(text, element)?, b"");
+            continue;
+        };
         let object = object(text, element)?;
         let key = key(text, object.key.get())?;
         let value = object.value.ok_or_else(|| place(text, element).with(Problem::NotAPair))?;
-        let value = kind.parse_json(value).map_err(|error| place(text, value.get()).with_value_error(error))?;
-        Ok((line, (key, value)))
-    };
-    Ok(elements(text)?.into_iter().map(pair).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
+        read.pairs.push(line, &key, &parse_value(text, value, kind)?);
+    }
+    Ok(read)
 }
 
-/// Reads keys: those of objects, with or without a value, or plain strings.
-pub(super) fn keys(text: &str) -> Result<Read<Vec<u8>>, LocatedProblem> {
-    let found = |(line, element): (usize, &str)| Ok((line, key_of(text, element)?));
-    Ok(elements(text)?.into_iter().map(found).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
+pub(super) fn parse_value<'a>(
+    text: &str,
+    value: &'a RawValue,
+    kind: ValueType,
+) -> Result<Cow<'a, [u8]>, LocatedProblem> {
+    kind.parse_json(value).map_err(|error| place(text, value.get()).with_value_error(error))
 }
 
-/// Like [`keys`], but a few bad elements or lines do not hide the other keys.
-pub(super) fn keys_or_problems(text: &str) -> Result<Vec<(usize, KeyOrProblem)>, LocatedProblem> {
+/// Like [`read`] for keys, but a few bad elements or lines do not hide the other keys.
+pub(super) fn keys_or_problems(text: &str) -> Result<Vec<(usize, KeyOrProblem<'_>)>, LocatedProblem> {
     let of_line = |line| serde_json::from_str(line).map(RawValue::get).map_err(|error| malformed(text, line, &error));
-    let keys: Box<dyn Iterator<Item = (usize, KeyOrProblem)>> = match elements(text) {
+    let keys: Box<dyn Iterator<Item = (usize, KeyOrProblem<'_>)>> = match elements(text) {
         Ok(elements) => Box::new(elements.into_iter().map(|(line, element)| (line, key_of(text, element)))),
         Err(problem) if text.trim_start().starts_with('[') => return Err(problem),
         Err(_) => {
@@ -74,13 +87,16 @@ pub(super) fn keys_or_problems(text: &str) -> Result<Vec<(usize, KeyOrProblem)>,
 }
 
 /// The key of an object, or a plain string.
-fn key_of(text: &str, element: &str) -> KeyOrProblem {
+fn key_of<'a>(text: &str, element: &'a str) -> KeyOrProblem<'a> {
     key(text, if element.starts_with('"') { element } else { object(text, element)?.key.get() })
 }
 
 /// Whether any of the objects has a value.
 pub(super) fn has_values(text: &str) -> bool {
-    let has_value = |element| serde_json::from_str::<Object<'_>>(element).is_ok_and(|object| object.value.is_some());
+    let has_value = |element| {
+        serde_json::from_str::<Object<'_>>(element)
+            .is_ok_and(|object| object.value.is_some_and(|value| value.get() != "null"))
+    };
     elements(text).is_ok_and(|elements| elements.into_iter().any(|(_, element)| has_value(element)))
 }
 
@@ -112,13 +128,10 @@ fn object<'a>(text: &str, element: &'a str) -> Result<Object<'a>, LocatedProblem
     })
 }
 
-pub(super) fn key(text: &str, raw: &str) -> Result<Vec<u8>, LocatedProblem> {
-    let key = match serde_json::from_str(raw) {
-        Ok(Value::String(text)) => Some(text.into_bytes()),
-        Ok(Value::Number(number)) if number.is_i64() || number.is_u64() => Some(raw.into()),
-        Ok(given) => base64_object(&given),
-        Err(_) => None,
-    };
+pub(super) fn key<'a>(text: &str, raw: &'a str) -> KeyOrProblem<'a> {
+    let is_whole_number = || raw.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit());
+    let key =
+        json_string(raw).or_else(|| if is_whole_number() { Some(raw.as_bytes().into()) } else { base64_object(raw) });
     match key {
         None => Err(place(text, raw).with(Problem::KeyType)),
         Some(key) if key.is_empty() => Err(place(text, raw).with(Problem::EmptyKey)),
@@ -161,12 +174,19 @@ fn place_at(text: &str, at: usize) -> Place {
 mod tests {
     use super::*;
 
-    fn read(text: &str, kind: ValueType) -> Result<Vec<(usize, Pair)>, String> {
-        pairs(text, kind).map(|read| read.items).map_err(|problem| problem.to_string())
+    type Listed = (usize, Vec<u8>, Vec<u8>);
+
+    fn listed(text: &str, values: Option<ValueType>) -> Result<Vec<Listed>, String> {
+        let Read { pairs, .. } = super::read(text, values).map_err(|problem| problem.to_string())?;
+        Ok(pairs.iter().enumerate().map(|(index, (key, value))| pair(pairs.line(index), key, value)).collect())
     }
 
-    fn pair(line: usize, key: &[u8], value: &[u8]) -> (usize, Pair) {
-        (line, (key.to_vec(), value.to_vec()))
+    fn read(text: &str, kind: ValueType) -> Result<Vec<Listed>, String> {
+        listed(text, Some(kind))
+    }
+
+    fn pair(line: usize, key: &[u8], value: &[u8]) -> Listed {
+        (line, key.to_vec(), value.to_vec())
     }
 
     #[test]
@@ -177,6 +197,7 @@ mod tests {
         let number = "{\"key\":17,\"value\":0.1}";
         assert_eq!(read(number, ValueType::F64), Ok(vec![pair(1, b"17", &0.1_f64.to_le_bytes())]));
         assert_eq!(read(number, ValueType::Json), Ok(vec![pair(1, b"17", b"0.1")]));
+        assert_eq!(read("{\"key\":\"a\",\"value\":null}", ValueType::Json), Ok(vec![pair(1, b"a", b"null")]));
         assert_eq!(read("", ValueType::Text), Ok(vec![]));
     }
 
@@ -192,8 +213,8 @@ mod tests {
 
     #[test]
     fn keys_need_no_values() {
-        let found = |text| keys(text).map(|read| read.items);
-        let expected = [(1, b"a".to_vec()), (2, b"b".to_vec())];
+        let found = |text| listed(text, None);
+        let expected = [pair(1, b"a", b""), pair(2, b"b", b"")];
         assert_eq!(found("{\"key\": \"a\"}\n{\"key\": \"b\", \"value\": 3}\n"), Ok(expected.to_vec()));
         assert_eq!(found("[\"a\",\n\"b\"]"), Ok(expected.to_vec()));
     }

@@ -3,26 +3,25 @@
 //!
 //! Files that [`tsv`](super::tsv) accepts are read in the same way here, after byte-order marks, encoding and line ends
 //! have been normalised. Other formats are tried only if that fails. There are two exceptions, which could be read as
-//! TSV but are interpreted: files in which every field is quoted, and files in which every line ends with a tab.
+//! TSV but are interpreted: files in which every key is quoted, and files in which every line ends with a tab.
 
 use std::borrow::Cow;
 
+use silhouette_table::{Row, Separator, Table, is_comment, unquoted};
+use silhouette_text::split_before;
+
 use super::{
-    csv,
-    csv::Table,
-    items::{Pair, Read},
+    format::Header,
+    items::{Pairs, Read},
     jsonl,
-    problem::{LocatedProblem, Place, Problem, Warning},
+    problem::{LocatedProblem, Place, Problem},
+    table,
     titles::title_above,
 };
 use crate::value_type::{Notation as _, ValueType};
 
 /// The form of lines that have a word, spaces and a number.
 pub(super) const SEPARATED_BY_SPACES: &str = "separated by spaces";
-
-/// The warning about keys that look like pairs. They are not split, since a key may be `Surname, Given`.
-const WHOLE_LINES: &str = "each whole line is looked up as a key, although the lines seem to have several fields; choose \
-                           the keys with --column, as in --column 1, or give --format tsv if the lines are the keys";
 
 /// A line that is not blank.
 #[derive(Debug, Clone, Copy)]
@@ -32,178 +31,208 @@ struct Line<'a> {
 }
 
 /// Reads pairs.
-pub(super) fn pairs(text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
-    let lines = lines(text);
-    match lines_of_pairs(&lines, kind) {
-        Ok(items) => Ok(Read::of_untitled_table(items)),
-        Err(problem) => other_format(text, &lines, kind).unwrap_or(Err(problem)),
-    }
+pub(super) fn pairs(text: &str, header: Header, kind: ValueType) -> Result<Read, LocatedProblem> {
+    lines_of_pairs(text, kind).or_else(|problem| other_format(text, header, kind).unwrap_or(Err(problem)))
 }
 
 /// Reads keys. Everything after a tab is ignored, so that a published file can be used to look up its keys.
-pub(super) fn keys(text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, LocatedProblem> {
-    let lines = lines(text);
-    let is_quoted = are_quoted(&lines, kind);
-    let key = |line: &Line<'_>| {
-        let (key, _) = line.split().unwrap_or((line.text, ""));
-        Ok((line.number, line.key(key, is_quoted)?))
-    };
-    Ok(lines.iter().map(key).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
-}
-
-/// Like [`keys`], but also reads what [`pairs`] detects as JSON, and warns if whole lines are probably not the keys.
-pub(super) fn keys_to_find(text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, LocatedProblem> {
-    if jsonl::begins(text)
-        && let Ok(read) = jsonl::keys(text)
-        && text.contains('"')
-    {
-        return Ok(read);
-    }
-    let mut read = keys(text, kind)?;
-    if !text.contains('\t') && has_values(text) {
-        read.warnings.extend(read.items.first().map(|(line, _)| Warning::new(*line, WHOLE_LINES)));
+pub(super) fn keys(text: &str) -> Result<Read, LocatedProblem> {
+    let (mut read, is_quoted) = (Read { is_untitled: true, ..Read::sized_for(text) }, has_quoted_keys(text));
+    for line in lines(text) {
+        read.pairs.push(line.number, line.key(is_quoted)?.as_bytes(), b"");
     }
     Ok(read)
 }
 
+/// Like [`keys`], but also reads what [`pairs`] detects as JSON. Lines that look like pairs are refused: they cannot be split, since
+/// a key may be `Surname, Given`, and whole they would all be absent.
+pub(super) fn keys_to_find(text: &str) -> Result<Read, LocatedProblem> {
+    if jsonl::begins(text)
+        && let Ok(read) = jsonl::read(text, None)
+        && text.contains('"')
+    {
+        return Ok(read);
+    }
+    match lines(text).next() {
+        Some(first) if !text.contains('\t') && !has_quoted_keys(text) && has_values(text) => {
+            Err(Place::line(first.number).with(Problem::WholeLines))
+        }
+        _ => keys(text),
+    }
+}
+
+/// Takes each line as a key, whatever it contains.
+pub(super) fn whole(text: &str, header: Header) -> Read {
+    let mut read = Read::sized_for(text);
+    for line in lines(text).skip(usize::from(header == Header::Present)) {
+        read.pairs.push(line.number, line.text.as_bytes(), b"");
+    }
+    read
+}
+
 /// Whether a line has something after a tab, or most lines look like pairs in another format.
 pub(super) fn has_values(text: &str) -> bool {
-    let lines = lines(text);
-    let is_pair =
-        |line: &&Line<'_>| line.is_json() || line.text.contains([',', ';']) || word_and_number(line.text).is_some();
-    lines.iter().any(|line| line.split().is_some_and(|(_, value)| !value.trim().is_empty()))
-        || lines.iter().filter(is_pair).count() * 2 >= lines.len()
+    let is_pair = |line: &Line<'_>| {
+        line.is_json()
+            || !split_before(line.text, *b",;|").1.is_empty()
+            || line.text.contains(' ') && word_and_number(line.text, true).is_some()
+    };
+    text.contains('\t') && lines(text).any(|line| line.split().is_some_and(|(_, value)| !value.trim().is_empty()))
+        || text.contains([',', ';', '|', ' ', '{', '['])
+            && lines(text).filter(is_pair).count() * 2 >= lines(text).count()
 }
 
 /// Whether a text that begins with titles must be read as a table: if commas or semicolons separate the titles, or if
 /// the titles say that the columns are not just key and value, in that order.
 pub(super) fn has_titled_columns(text: &str) -> bool {
-    let Some(first) = lines(text).first().copied().filter(|first| !first.is_json()) else { return false };
-    match first.split() {
-        Some(_) => csv::selects_columns(&first.text.split('\t').collect()),
-        None => first.text.contains([',', ';']),
-    }
+    let Some(first) = lines(text).next().filter(|first| !first.is_json()) else { return false };
+    let titles = || Row {
+        fields: first.text.split('\t').map(|it| unquoted(it).unwrap_or(it.into())).collect(),
+        ..Row::default()
+    };
+    if first.split().is_some() { table::selects_columns(&titles()) } else { first.text.contains([',', ';']) }
 }
 
-/// The text with a blank line in place of its titles. JSON has none, so it stays whole.
-pub(super) fn without_titles(text: &str) -> String {
-    match lines(text).first().filter(|first| !first.is_json()) {
-        Some(first) => {
-            let blank = |(number, line)| if number == first.number { "" } else { line };
-            (1..).zip(silhouette_text::lines(text)).map(blank).collect::<Vec<_>>().join("\n")
-        }
-        None => text.to_owned(),
+/// The text with a blank line in place of any titles. JSON has none, so it stays whole.
+pub(super) fn below_titles(text: &str, header: Header) -> Cow<'_, str> {
+    match lines(text).next().filter(|first| header == Header::Present && !first.is_json()) {
+        Some(first) => text.replacen(first.text, "", 1).into(),
+        None => text.into(),
     }
 }
 
 /// The lines that are not blank. A line of only spaces or only tabs is blank.
-fn lines(text: &str) -> Vec<Line<'_>> {
-    let is_blank = |text: &str| text.trim().is_empty() && (!text.contains('\t') || text.trim_matches('\t').is_empty());
-    let lines = (1..).zip(silhouette_text::lines(text)).filter(|(_, text)| !is_blank(text));
-    lines.map(|(number, text)| Line { number, text }).collect()
+fn lines(text: &str) -> impl Iterator<Item = Line<'_>> {
+    let is_blank =
+        |text: &str| text.trim_start().is_empty() && (!text.contains('\t') || text.trim_matches('\t').is_empty());
+    let lines = (1..).zip(silhouette_text::lines(text)).filter(move |(_, text)| !is_blank(text));
+    lines.map(|(number, text)| Line { number, text })
 }
 
 impl<'a> Line<'a> {
     fn split(self) -> Option<(&'a str, &'a str)> {
-        self.text.split_once('\t')
+        let (key, rest) = split_before(self.text, *b"\t");
+        Some((key, rest.get(1..)?))
     }
 
     fn is_json(self) -> bool {
         self.text.trim_start().starts_with(['{', '[']) && self.split().is_none()
     }
 
-    fn key(self, key: &str, is_quoted: bool) -> Result<Vec<u8>, LocatedProblem> {
-        match unquoted(key, is_quoted) {
-            key if key.is_empty() => Err(Place::column(self.number, 1).with(Problem::EmptyKey)),
-            key => Ok(key.into_owned().into_bytes()),
-        }
+    fn key(self, is_quoted: bool) -> Result<Cow<'a, str>, LocatedProblem> {
+        let key = unquoted_if(is_quoted, split_before(self.text, *b"\t").0);
+        if key.is_empty() { Err(Place::column(self.number, 1).with(Problem::EmptyKey)) } else { Ok(key) }
     }
 }
 
-fn lines_of_pairs(lines: &[Line<'_>], kind: ValueType) -> Result<Vec<(usize, Pair)>, LocatedProblem> {
-    let is_quoted = are_quoted(lines, kind) && lines.iter().all(|line| line.text.split('\t').count() == 2);
-    let columns = empty_columns(lines);
-    let mut pairs = Vec::with_capacity(lines.len());
-    for line in lines {
+fn lines_of_pairs(text: &str, kind: ValueType) -> Result<Read, LocatedProblem> {
+    let (is_quoted, columns) = (has_quoted_keys(text), empty_columns(text));
+    let mut read = Read { is_untitled: true, has_closing_marks: is_quoted, ..Read::sized_for(text) };
+    for line in lines(text) {
         let (key, value) = line.split().ok_or_else(|| Place::line(line.number).with(Problem::NoTab))?;
+        // The strings of JSON have quotes of their own.
+        let value = unquoted_if(is_quoted && kind != ValueType::Json, &value[..value.len() - columns]);
         let begins = Place::column(line.number, key.len() + 2);
-        let value = unquoted(&value[..value.len() - columns], is_quoted);
         let value = kind.parse_field(&value).map_err(|error| begins.with_value_error(error))?;
-        pairs.push((line.number, (line.key(key, is_quoted)?, value)));
+        read.pairs.push(line.number, line.key(is_quoted)?.as_bytes(), &value);
     }
-    match title_above(lines.iter().map(|line| (line.number, line.split().is_some_and(|(_, value)| value.is_empty())))) {
+    match title_above(lines(text).map(|line| (line.number, line.split().is_some_and(|(_, value)| value.is_empty())))) {
         Some(line) => Err(Place::line(line).with(Problem::Title)),
-        None => Ok(pairs),
+        None => Ok(read),
     }
 }
 
-/// Whether every field of every line is quoted, as some programs write them. Not for JSON, whose strings are quoted.
-fn are_quoted(lines: &[Line<'_>], kind: ValueType) -> bool {
-    let is_quoted = |field: &str| {
-        let inner = field.strip_prefix('"').and_then(|field| field.strip_suffix('"'));
-        inner.is_some_and(|inner| !inner.replace("\"\"", "").contains('"'))
-    };
-    kind != ValueType::Json && lines.iter().all(|line| line.text.split('\t').all(is_quoted))
+/// Whether every key is quoted, as R and other programs write text.
+fn has_quoted_keys(text: &str) -> bool {
+    lines(text).all(|line| unquoted(split_before(line.text, *b"\t").0).is_some())
 }
 
-fn unquoted(field: &str, is_quoted: bool) -> Cow<'_, str> {
-    let inner = field.strip_prefix('"').and_then(|field| field.strip_suffix('"')).filter(|_| is_quoted);
-    inner.map_or(Cow::Borrowed(field), |inner| Cow::Owned(inner.replace("\"\"", "\"")))
+fn unquoted_if(is_quoted: bool, field: &str) -> Cow<'_, str> {
+    is_quoted.then(|| unquoted(field)).flatten().unwrap_or(field.into())
 }
 
 /// How many tabs every line ends with, not counting the one before its value: a spreadsheet's empty columns.
-fn empty_columns(lines: &[Line<'_>]) -> usize {
-    let empty = |line: &Line<'_>| {
-        let tabs = line.text.matches('\t').count();
-        (line.text.len() - line.text.trim_end_matches('\t').len()).min(tabs.saturating_sub(1))
-    };
-    lines.iter().map(empty).min().unwrap_or_default()
+fn empty_columns(text: &str) -> usize {
+    let empty = |line: Line<'_>| line.split().map_or(0, |(_, value)| value.len() - value.trim_end_matches('\t').len());
+    if lines(text).any(|line| empty(line) == 0) { 0 } else { lines(text).map(empty).min().unwrap_or_default() }
 }
 
 /// Reads the text in another format than lines of key, tab and value; `None` if no other format is recognised.
-fn other_format(text: &str, lines: &[Line<'_>], kind: ValueType) -> Option<Result<Read<Pair>, LocatedProblem>> {
-    let read_as =
-        |form, read: Result<Read<Pair>, LocatedProblem>| Some(read.map(|read| Read { form: Some(form), ..read }));
-    let first = lines.first()?;
-    if first.is_json() {
-        return read_as("as JSON", jsonl::pairs(text, kind));
-    }
-    if text.contains('\t') {
-        // There may be titles above the pairs, or line ends in quoted fields. Otherwise the first error is the best
-        // one.
-        return Table::separated(text, b'\t').and_then(|table| table.pairs(false, kind)).ok().map(Ok);
-    }
-    if text.contains([',', ';']) {
-        let table = match Table::of(text) {
+fn other_format(text: &str, header: Header, kind: ValueType) -> Option<Result<Read, LocatedProblem>> {
+    let (form, read) = if lines(text).next()?.is_json() {
+        return Some(jsonl::read(text, Some(kind)).map(|read| Read { form: Some("as JSON"), ..read }));
+    } else if text.contains('\t') {
+        // There may be titles above the pairs, or line ends in quoted fields. Otherwise the first error is the best one.
+        let table = Table::new(text, Separator::Mark(b'\t'), is_comment);
+        return table::read_pairs(text, &table, header, Some(kind)).ok().map(Ok);
+    } else if text.contains([',', ';']) {
+        let table = match table::detect(text) {
             Ok(table) => table,
             Err(problem) => return Some(Err(problem)),
         };
-        let form = if table.separator == b';' { "separated by semicolons" } else { "separated by commas" };
-        let is_table = table.is_mostly_divided();
-        let read = table.pairs(false, kind);
-        return if is_table || read.is_ok() { read_as(form, read) } else { None };
-    }
-    let mut fields = Vec::with_capacity(lines.len());
-    for line in lines {
-        match word_and_number(line.text) {
-            Some(found) => fields.push(found),
-            None if fields.is_empty() => return None,
-            None => return Some(Err(Place::line(line.number).with(Problem::NoTab))),
-        }
-    }
-    let pair = |(line, (key, value)): (&Line<'_>, (&str, &str))| {
-        let value = kind.parse_field(value).map_err(|error| Place::line(line.number).with(error))?;
-        Ok((line.number, (key.into(), value)))
+        let read = table::read_pairs(text, &table, header, Some(kind));
+        (table.is_divided() || read.is_ok()).then_some(())?;
+        (if table.separator.character() == ';' { "separated by semicolons" } else { "separated by commas" }, read)
+    } else {
+        (SEPARATED_BY_SPACES, words_and_numbers(text, kind)?)
     };
-    let pairs: Result<Vec<_>, LocatedProblem> = lines.iter().zip(fields).map(pair).collect();
-    read_as(SEPARATED_BY_SPACES, pairs.map(Read::of_untitled_table))
+    Some(read.and_then(|read| check_guess(text, &read.pairs).map(|()| Read { form: Some(form), ..read })))
+}
+
+fn words_and_numbers(text: &str, kind: ValueType) -> Option<Result<Read, LocatedProblem>> {
+    let is_quoted = lines(text).all(|line| line.text.starts_with('"'));
+    word_and_number(lines(text).next()?.text, is_quoted)?;
+    let mut read = Read { is_untitled: true, ..Read::sized_for(text) };
+    let add = |line: Line<'_>| {
+        let place = Place::line(line.number);
+        let (key, value) = word_and_number(line.text, is_quoted).ok_or_else(|| place.with(Problem::NoTab))?;
+        read.pairs.push(line.number, key.as_bytes(), &kind.parse_field(value).map_err(|error| place.with(error))?);
+        Ok(())
+    };
+    Some(lines(text).try_for_each(add).map(|()| read))
 }
 
 /// A word and a number after it. Two words are not split, because they may be one key.
-fn word_and_number(text: &str) -> Option<(&str, &str)> {
-    let mut fields = text.split_whitespace();
-    let (key, value) = (fields.next()?, fields.next()?);
-    (fields.next().is_none() && value.parse::<f64>().is_ok()).then_some((key, value))
+fn word_and_number(text: &str, may_be_quoted: bool) -> Option<(Cow<'_, str>, &str)> {
+    let (key, value) = text.trim().rsplit_once(char::is_whitespace)?;
+    let key = key.trim_end();
+    let key = unquoted(key)
+        .filter(|_| may_be_quoted)
+        .or_else(|| (!key.contains(char::is_whitespace)).then_some(key.into()))?;
+    (!key.is_empty() && value.parse::<f64>().is_ok()).then_some((key, value))
+}
+
+/// Refuses pairs whose separator was guessed, if every line suggests another reading.
+fn check_guess(text: &str, pairs: &Pairs) -> Result<(), LocatedProblem> {
+    // `alice 3,5` and `Alderland 2,866`, but not `Alder, 3`.
+    let ends_in_number = |line: &str| {
+        let last = line.trim_end().rsplit_once([' ', '|']).map_or("", |(_, last)| last.trim_start_matches(['-', '+']));
+        last.contains(',')
+            && last.split([',', '.']).all(|part| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit()))
+    };
+    // `(alice,red)` and `'alice',3`, but not `[::1]:80,3`.
+    let is_wrapped = |(key, value): (&[u8], &[u8]), line: &str| {
+        matches!(key, [b'\'', .., b'\''])
+            || matches!(key, [b'(' | b'[' | b'{', ..])
+                && line.trim_end().ends_with([')', ']', '}'])
+                && !value.is_empty()
+    };
+    // `alice: 3`, but not `2001:db8::,1`.
+    let has_colon =
+        |key: &[u8], line: &str| key.windows(2).any(|pair| pair == b": ") || key.ends_with(b":") && line.contains(": ");
+
+    let Some(first) = pairs.numbered_keys().next().map(|(line, _)| line) else { return Ok(()) };
+    let rows = || pairs.iter().zip(lines(text).skip_while(|line| line.number < first).map(|line| line.text));
+    let doubt = if rows().all(|(_, line)| ends_in_number(line)) {
+        "the comma may be part of a number"
+    } else if rows().all(|(pair, line)| is_wrapped(pair, line)) {
+        "every key would begin with a bracket or an apostrophe"
+    } else if rows().all(|((key, _), line)| has_colon(key, line)) {
+        "every key would have a colon, which may be the separator"
+    } else {
+        return Ok(());
+    };
+    Err(Place::line(first).with(Problem::Guess(doubt)))
 }
 
 #[cfg(test)]
@@ -214,20 +243,20 @@ mod tests {
     use super::*;
     use crate::input::tsv;
 
-    fn read(text: &str, kind: ValueType) -> Result<Vec<(usize, Pair)>, String> {
-        pairs(text, kind).map(|read| read.items).map_err(|problem| problem.to_string())
+    fn read(text: &str, kind: ValueType) -> Result<Vec<(usize, String, String)>, String> {
+        pairs(text, Header::Unknown, kind).map(|read| read.listed()).map_err(|problem| problem.to_string())
     }
 
-    fn text(text: &str) -> Result<Vec<(usize, Pair)>, String> {
+    fn text(text: &str) -> Result<Vec<(usize, String, String)>, String> {
         read(text, ValueType::Text)
     }
 
-    fn pair(line: usize, key: &str, value: &str) -> (usize, Pair) {
-        (line, (key.into(), value.into()))
+    fn pair(line: usize, key: &str, value: &str) -> (usize, String, String) {
+        (line, key.into(), value.into())
     }
 
     fn form(text: &str) -> Option<&'static str> {
-        pairs(text, ValueType::Text).expect(text).form
+        pairs(text, Header::Unknown, ValueType::Text).expect(text).form
     }
 
     #[test]
@@ -249,12 +278,12 @@ mod tests {
             "a\t1\t\nb\t\"2\"\t\n",
             "\"a\"\t\"1\"\n\"b\"\t\"\"\"2\"\"\"\n",
         ] {
-            let found: Vec<_> = text(content).expect(content).into_iter().map(|(_, pair)| pair).collect();
+            let found: Vec<_> = text(content).expect(content).into_iter().map(|(_, key, value)| (key, value)).collect();
             assert_eq!(found, [("a".into(), "1".into()), ("b".into(), "\"2\"".into())], "{content:?}");
         }
         assert_eq!(text("\"a\nb\"\t1\nc\t2\n"), Ok(vec![pair(1, "a\nb", "1"), pair(3, "c", "2")]));
         let json = read("\"a\"\t\"1\"\n", ValueType::Json);
-        assert_eq!(json, Ok(vec![pair(1, "\"a\"", "\"1\"")]));
+        assert_eq!(json, Ok(vec![pair(1, "a", "\"1\"")]));
     }
 
     #[test]
@@ -269,7 +298,43 @@ mod tests {
             assert_eq!((text(content), form(content)), (Ok(expected.to_vec()), Some(found)), "{content:?}");
         }
         let numbers = read("key\tvalue\na\t1\n", ValueType::U64);
-        assert_eq!(numbers, Ok(vec![(2, (b"a".to_vec(), 1_u64.to_le_bytes().to_vec()))]));
+        assert_eq!(numbers, Ok(vec![pair(2, "a", "\x01\0\0\0\0\0\0\0")]));
+    }
+
+    #[test]
+    fn quotes_are_removed_only_if_every_key_has_them() {
+        for content in ["\"a b\"\t1\n\"c\"\t2\n", "\"a b\" 1\n\"c\" 2\n"] {
+            assert_eq!(text(content), Ok(vec![pair(1, "a b", "1"), pair(2, "c", "2")]), "{content:?}");
+        }
+        for content in ["a\t1\n\"c\"\t2\n", "a 1\n\"c\" 2\n"] {
+            assert_eq!(text(content), Ok(vec![pair(1, "a", "1"), pair(2, "\"c\"", "2")]), "{content:?}");
+        }
+    }
+
+    #[test]
+    fn a_guessed_separator_is_refused_if_every_line_suggests_another() {
+        for content in [
+            "ann 3,5\nbo -4,25\n",
+            "Alder Land 1.234,5\n",
+            "ann|3,5\n",
+            "ann: 3\nbo: 5\n",
+            "ann: red, green\n",
+            "(ann,red)\n(bo,green)\n",
+            "('ann', 3)\n",
+            "'ann' 3\n",
+        ] {
+            assert!(text(content).expect_err(content).contains("insist with --format csv"), "{content:?}");
+        }
+        for content in [
+            "Alder, 3\n",
+            "2001:db8::,1\n",
+            "Route 66,3\nMain Street,5\n",
+            "a,see: b\n",
+            "note: 7\nthe 9\n",
+            "(a) b,c\n",
+        ] {
+            assert!(text(content).is_ok(), "{content:?}");
+        }
     }
 
     #[test]
@@ -293,8 +358,8 @@ mod tests {
     #[test]
     fn keys_may_be_read_from_a_published_file_and_are_never_a_table() {
         let found = |content| -> Result<Vec<_>, String> {
-            let read = keys(content, ValueType::Text).map_err(|problem| problem.to_string())?;
-            Ok(read.items.into_iter().map(|(_, key)| String::from_utf8(key).expect("text")).collect())
+            let read = keys(content).map_err(|problem| problem.to_string())?;
+            Ok(read.listed().into_iter().map(|(_, key, _)| key).collect())
         };
         for content in ["a\nb\ta value\n\n  \na\n", "a\r\nb\r\na", "\"a\"\n\"b\"\n\"a\"\n"] {
             assert_eq!(found(content), Ok(vec!["a".to_owned(), "b".to_owned(), "a".to_owned()]), "{content:?}");
@@ -313,11 +378,10 @@ mod tests {
             content in "(([ab1,; \"]{1,3}|key|value|\\{)\t?[ab1,; \"\t]{0,3}\n){0,4}",
             kind in prop::sample::select(ValueType::ALL),
         ) {
-            let lines = lines(&content);
             if let (Ok(exact), false, 0) =
-                (tsv::pairs(content.as_bytes(), false, kind), are_quoted(&lines, kind), empty_columns(&lines))
+                (tsv::read(content.as_bytes(), Header::Unknown, Some(kind)), has_quoted_keys(&content), empty_columns(&content))
             {
-                prop_assert_eq!(pairs(&content, kind).map(|read| read.items), Ok(exact));
+                prop_assert_eq!(read(&content, kind), Ok(exact.listed()));
             }
         }
     }

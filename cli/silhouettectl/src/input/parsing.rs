@@ -1,35 +1,49 @@
-//! Chooses the parser for a source, and turns its items into pairs to publish or keys to look up.
-
-use std::collections::HashMap;
+//! Chooses the parser for a file, and turns what it finds into pairs to publish or keys to look up.
 
 use silhouette_client::ValueType;
+use silhouette_table::Columns;
 
 use super::{
-    bare, csv,
+    bare,
     error::InputError,
-    format::{Format, Layout},
-    items::{Pair, Read},
+    format::{Format, Header, Layout, extension},
+    items::{Pairs, Read},
     jsonl, lines,
-    problem::{self, LocatedProblem, Place, Problem},
+    problem::{self, LocatedProblem, Warning},
+    records::{self, Fields},
     source::Source,
-    titles, tsv,
+    table, titles, tsv,
+    whole::Content,
 };
+
+/// A file, with the flags that say how to read it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct InputFile<'a> {
+    pub(crate) source: &'a Source,
+    pub(crate) layout: Layout,
+    pub(crate) columns: Option<&'a Columns>,
+    /// A list is never a JSON dictionary, since that is how a feed reports an error.
+    pub(crate) is_for_round: bool,
+}
 
 /// One worker's pairs, read from a file.
 #[derive(Debug)]
 pub(crate) struct Publication {
     /// The pairs, in the file's order.
-    pub(crate) pairs: Vec<Pair>,
+    pub(crate) pairs: Pairs,
     /// Warnings about content that may not be intended.
     pub(crate) warnings: Vec<String>,
+    /// Says that the first pair is probably a header row.
+    pub(crate) suspected_header: Option<String>,
     /// Whether the input came through a pipe and nothing shows that the last value is complete.
     pub(crate) may_be_cut_off: bool,
+    /// Whether the input came through a pipe that had nothing but blanks.
+    pub(crate) is_empty_pipe: bool,
     /// Whether the input has keys without values, each of which was given an empty one.
     pub(crate) has_bare_keys: bool,
     /// The number of pairs that were dropped because they repeat an earlier one.
     pub(crate) repeats: usize,
-    pub(super) source_name: String,
-    pub(super) lines: Vec<usize>,
+    source_name: String,
     pub(super) form: Option<&'static str>,
 }
 
@@ -37,117 +51,159 @@ pub(crate) struct Publication {
 #[derive(Debug, Default)]
 pub(crate) struct KeysToFind {
     /// The keys, in the file's order.
-    pub(crate) keys: Vec<Vec<u8>>,
-    /// The line of each key.
-    pub(crate) lines: Vec<usize>,
+    pub(crate) keys: Pairs,
     /// Warnings about content that may not be intended.
     pub(crate) warnings: Vec<String>,
     /// Each line that should have had a key, with what is wrong with it.
     pub(crate) bad_lines: Vec<(usize, InputError)>,
-    /// Advice to select another column, if the keys are probably not those that are meant.
-    pub(crate) wrong_column: Option<String>,
+    /// The same for lines whose key may not be whole. That does not matter if it is found.
+    pub(crate) doubtful_lines: Vec<(usize, InputError)>,
 }
 
-impl Source {
-    /// Like [`Source::publication`], but also accepts input in which no key has a value.
-    pub(crate) fn publication_or_keys(
-        &self,
-        content: &[u8],
-        layout: Layout,
-        kind: ValueType,
-    ) -> Result<Publication, InputError> {
-        let error = match self.publication(content, layout, kind) {
-            Err(error @ InputError::Malformed { .. }) if !error.is_about_a_value() => error,
-            other => return other,
-        };
-        let text = if layout.takes_any_bytes() { None } else { Some(self.text(content)?) };
-        let keys = match &text {
-            Some(text) => bare::keys(text, layout.format.or_else(|| self.format()), layout.header),
-            None => (!content.contains(&b'\t')).then(|| tsv::keys(content, layout.header).map(Read::from)),
-        };
-        let Read { items, warnings, form, .. } = keys.ok_or(error)?.map_err(|problem| self.malformed(problem))?;
-        let items: Vec<_> = items.into_iter().map(|(line, key)| (line, (key, Vec::new()))).collect();
-        let publication = self.finish(Read { warnings, form, ..items.into() }, content, text.as_deref())?;
-        Ok(Publication { has_bare_keys: true, ..publication })
-    }
-
-    /// Finds the pairs in what was read from this source.
+impl InputFile<'_> {
+    /// Finds the pairs in the file's content. With `allows_bare_keys`, it may also have keys that all lack a value.
     pub(crate) fn publication(
-        &self,
-        content: &[u8],
-        layout: Layout,
+        self,
+        content: &Content,
         kind: ValueType,
+        allows_bare_keys: bool,
     ) -> Result<Publication, InputError> {
-        let text = if layout.takes_any_bytes() { None } else { Some(self.text(content)?) };
-        let read = self.read_pairs_with(layout, kind, |layout| match &text {
-            Some(text) => layout.pairs(self, text, kind),
-            None => tsv::pairs(content, layout.header, kind).map(Read::of_untitled_table),
-        })?;
-        self.finish(read, content, text.as_deref())
-    }
+        let (source, header) = (self.source, self.layout.header());
+        let text = if self.takes_bytes() { None } else { Some(source.text(&content.bytes)?) };
+        let read_with = |header| match &text {
+            Some(text) => self.read(text, header, Some(kind)),
+            None => tsv::read(&content.bytes, header, Some(kind)),
+        };
+        let read_bare_keys = || match &text {
+            Some(text) => bare::keys(text, self.format(), header).filter(|_| self.columns.is_none()),
+            None => (!content.bytes.contains(&b'\t')).then(|| tsv::read(&content.bytes, header, None)),
+        };
+        let has_only_keys = self.format() == Some(Format::Lines) || self.columns.is_some_and(|it| !it.has_value());
+        let (mut read, has_bare_keys) = match read_with(header) {
+            Ok(read) => (read, has_only_keys),
+            Err(problem) => {
+                let keys = (allows_bare_keys && !problem.is_about_a_value()).then(read_bare_keys).flatten();
+                let has_titles =
+                    || header == Header::Unknown && read_with(Header::Present).is_ok_and(|read| !read.pairs.is_empty());
+                let Some(keys) = keys else {
+                    let advice = if has_titles() {
+                        "; if the first line has column names, add --header"
+                    } else {
+                        self.advice_on_columns(&problem, "; choose the columns with --column KEY,VALUE")
+                    };
+                    return Err(InputError::Malformed { source_name: source.to_string(), problem, advice });
+                };
+                (keys.map_err(|problem| source.malformed(problem))?, true)
+            }
+        };
 
-    /// Runs a parser, and points to `--header` if the first line seems to have column names.
-    pub(super) fn read_pairs_with(
-        &self,
-        layout: Layout,
-        kind: ValueType,
-        read_with: impl Fn(Layout) -> Result<Read<Pair>, LocatedProblem>,
-    ) -> Result<Read<Pair>, InputError> {
-        let mut read = read_with(layout).map_err(|problem| {
-            let header_helps =
-                !layout.header && read_with(Layout { header: true, ..layout }).is_ok_and(|read| !read.items.is_empty());
-            let advice = if header_helps { "; if the first line has column names, add --header" } else { "" };
-            InputError::Malformed { source_name: self.to_string(), problem, advice }
-        })?;
-        if read.is_untitled_table && !layout.header {
-            read.warnings.extend(titles::warning(&read.items, kind));
-        }
-        Ok(read)
-    }
-
-    /// Drops repeated pairs, and adds the warnings that apply to every format.
-    pub(super) fn finish(
-        &self,
-        mut read: Read<Pair>,
-        content: &[u8],
-        text: Option<&str>,
-    ) -> Result<Publication, InputError> {
-        let ends_cleanly = problem::ends_cleanly(text.map_or(content, str::as_bytes));
-        let open_end = read.items.last().filter(|_| !ends_cleanly).map(|(line, _)| problem::cut_off_warning(*line));
-        let repeats = drop_repeats(&mut read.items).map_err(|problem| self.malformed(problem))?;
+        let may_have_titles = read.is_untitled && header == Header::Unknown;
+        let suspicion = may_have_titles.then(|| titles::suspect(&read.pairs, kind, has_bare_keys)).flatten();
+        let all = text.as_deref().map_or(&content.bytes[..], str::as_bytes);
+        let is_closed =
+            matches!(all.last(), Some(b'"' | b'}' | b']')) && (read.has_closing_marks || kind == ValueType::Json);
+        let is_complete = matches!(all.last(), Some(b'\n' | b'\r')) || is_closed || content.was_compressed;
+        let open_end = read.pairs.len().checked_sub(1).filter(|_| !is_complete).map(|last| read.pairs.line(last));
+        let repeats = read.pairs.drop_repeats().map_err(|problem| source.malformed(problem))?;
         if text.is_some() {
-            read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, (key, _))| (*line, &key[..]))));
+            read.warnings.extend(problem::key_warnings(&read.pairs));
         }
-        read.warnings.extend(open_end);
-        let (lines, pairs) = read.items.into_iter().unzip();
+        read.warnings.extend(open_end.map(problem::cut_off_warning));
+        let suspected_header = match suspicion {
+            Some(titles::Suspicion::Strong(warning)) => Some(format!("{source}, {warning}")),
+            Some(titles::Suspicion::Weak(warning)) => {
+                read.warnings.insert(0, warning);
+                None
+            }
+            None => None,
+        };
         Ok(Publication {
-            pairs,
+            pairs: read.pairs,
             warnings: self.sentences(read.warnings),
-            may_be_cut_off: open_end.is_some() && *self == Self::StandardInput,
-            has_bare_keys: false,
+            suspected_header,
+            may_be_cut_off: open_end.is_some() && source.is_pipe(),
+            is_empty_pipe: all.trim_ascii().is_empty() && source.is_pipe(),
+            has_bare_keys,
             repeats,
-            source_name: self.to_string(),
-            lines,
+            source_name: source.to_string(),
             form: read.form,
         })
     }
 
-    /// Finds the keys and ignores values.
-    pub(crate) fn list(&self, content: &[u8], layout: Layout, kind: ValueType) -> Result<KeysToFind, InputError> {
-        if layout.takes_any_bytes() {
-            let items = tsv::keys(content, layout.header).map_err(|problem| self.malformed(problem))?;
-            let (lines, keys) = items.into_iter().unzip();
-            return Ok(KeysToFind { keys, lines, ..KeysToFind::default() });
+    /// Finds the keys in the file's content, and ignores values. `kind` is the type of the values that are looked up.
+    pub(crate) fn keys(self, content: &[u8], kind: ValueType) -> Result<KeysToFind, InputError> {
+        let (source, header) = (self.source, self.layout.header());
+        if self.takes_bytes() {
+            let read = tsv::read(content, header, None).map_err(|problem| source.malformed(problem))?;
+            return Ok(KeysToFind { keys: read.pairs, ..KeysToFind::default() });
         }
-        self.finish_keys(layout.keys(self, &self.text(content)?, kind))
+        let text = source.text(content)?;
+        let read = match self.dictionary(&text) {
+            Some(fields) => records::dictionary_keys(&text, fields, kind),
+            None => self.read(&text, header, None),
+        };
+        let mut read = read.map_err(|problem| {
+            let advice = self.advice_on_columns(&problem, "; choose the column of the keys with --column");
+            InputError::Malformed { source_name: source.to_string(), problem, advice }
+        })?;
+        read.warnings.extend(problem::key_warnings(&read.pairs));
+        Ok(KeysToFind { keys: read.pairs, warnings: self.sentences(read.warnings), ..KeysToFind::default() })
     }
 
-    /// Adds the warnings that apply to keys in every format of text.
-    pub(super) fn finish_keys(&self, read: Result<Read<Vec<u8>>, LocatedProblem>) -> Result<KeysToFind, InputError> {
-        let mut read = read.map_err(|problem| self.malformed(problem))?;
-        read.warnings.extend(problem::key_warnings(read.items.iter().map(|(line, key)| (*line, &key[..]))));
-        let (lines, keys) = read.items.into_iter().unzip();
-        Ok(KeysToFind { keys, lines, warnings: self.sentences(read.warnings), ..KeysToFind::default() })
+    /// Reads a text. Without a type, its values are ignored.
+    fn read(self, text: &str, header: Header, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
+        let format = self.format();
+        if let Some(columns) = self.columns {
+            let is_json = format == Some(Format::Jsonl) || format.is_none() && jsonl::begins(text);
+            return if is_json {
+                records::read(text, header, columns, values)
+            } else {
+                table::read_columns(text, format, header, columns, values)
+            };
+        }
+        if let Some((kind, fields)) = values.and_then(|kind| Some((kind, self.dictionary(text)?))) {
+            return records::dictionary(text, fields, kind);
+        }
+        // Once the titles are removed, the first row is a pair.
+        let below = if header == Header::Present { Header::Absent } else { header };
+        let read = match (format, values) {
+            (Some(Format::Lines), _) => return Ok(lines::whole(text, header)),
+            (Some(Format::Jsonl), _) => return jsonl::read(text, values),
+            (Some(Format::Csv), _) => table::read(text, header, values),
+            _ if header == Header::Present && lines::has_titled_columns(text) => table::read(text, header, values),
+            (_, Some(kind)) => lines::pairs(&lines::below_titles(text, header), below, kind),
+            (_, None) => lines::keys_to_find(&lines::below_titles(text, header)),
+        }?;
+        if header == Header::Present {
+            titles::refuse_row_numbers(text, &read.pairs)?;
+        }
+        Ok(read)
+    }
+
+    pub(super) fn format(self) -> Option<Format> {
+        self.layout.format.or_else(|| self.source.format())
+    }
+
+    /// Whether the content is taken byte for byte, even if it is not text.
+    pub(super) fn takes_bytes(self) -> bool {
+        self.layout.format == Some(Format::Tsv) && self.columns.is_none()
+    }
+
+    /// The entries, if the text is one JSON object, and that is neither a pair nor the only record of JSON Lines.
+    fn dictionary(self, text: &str) -> Option<Fields<'_>> {
+        let has_records = self.columns.is_some()
+            || matches!(self.source, Source::File(path) if matches!(extension(path).as_deref(), Some("jsonl" | "ndjson")));
+        let may_be_one = self.is_for_round && !has_records && matches!(self.format(), None | Some(Format::Jsonl));
+        may_be_one.then(|| Fields::of(text))?.filter(|fields| !fields.is_meant_as_pair())
+    }
+
+    /// This advice, if selecting columns may help.
+    const fn advice_on_columns(self, problem: &LocatedProblem, advice: &'static str) -> &'static str {
+        if self.is_for_round && self.columns.is_none() && problem.is_about_columns() { advice } else { "" }
+    }
+
+    fn sentences(self, warnings: Vec<Warning>) -> Vec<String> {
+        warnings.into_iter().map(|warning| format!("{}, {warning}", self.source)).collect()
     }
 }
 
@@ -174,55 +230,6 @@ impl Publication {
 
     /// The place of a pair in the input.
     pub(crate) fn place(&self, index: usize) -> String {
-        let line = self.lines.get(index).copied().unwrap_or_default();
-        format!("{}, line {line}", self.source_name)
+        format!("{}, line {}", self.source_name, self.pairs.line(index))
     }
-}
-
-impl Layout {
-    /// Why the flags contradict each other or the file name, if they do.
-    pub(crate) fn contradiction(self, source: Option<&Source>) -> Option<&'static str> {
-        let format = self.format.or_else(|| source?.format());
-        (self.header && format == Some(Format::Jsonl)).then_some("JSON has no header row; omit --header")
-    }
-
-    /// Reads the pairs of a text.
-    fn pairs(self, source: &Source, text: &str, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
-        match self.format.or_else(|| source.format()) {
-            Some(Format::Csv) => csv::pairs(text, self.header, kind),
-            Some(Format::Jsonl) => jsonl::pairs(text, kind),
-            _ if self.header && lines::has_titled_columns(text) => csv::pairs(text, true, kind),
-            _ if self.header => lines::pairs(&lines::without_titles(text), kind),
-            Some(Format::Tsv) | None => lines::pairs(text, kind),
-        }
-    }
-
-    /// Reads the keys of a text, with or without values.
-    fn keys(self, source: &Source, text: &str, kind: ValueType) -> Result<Read<Vec<u8>>, LocatedProblem> {
-        match self.format.or_else(|| source.format()) {
-            Some(Format::Csv) => csv::keys(text, self.header),
-            Some(Format::Jsonl) => jsonl::keys(text),
-            _ if self.header && lines::has_titled_columns(text) => csv::keys(text, true),
-            _ if self.header => lines::keys_to_find(&lines::without_titles(text), kind),
-            Some(Format::Tsv) | None => lines::keys_to_find(text, kind),
-        }
-    }
-}
-
-/// Drops the pairs that repeat an earlier one, and returns their number. A key with two different values is an error.
-fn drop_repeats(items: &mut Vec<(usize, Pair)>) -> Result<usize, LocatedProblem> {
-    let count = items.len();
-    let (mut first_of, mut is_first) = (HashMap::with_capacity(count), Vec::with_capacity(count));
-    for (index, (line, (key, value))) in items.iter().enumerate() {
-        let first = *first_of.entry(key).or_insert(index);
-        let (earlier, (_, earlier_value)) = &items[first];
-        if earlier_value != value {
-            return Err(Place::line(*line).with(Problem::Repeated(*earlier)));
-        }
-        is_first.push(first == index);
-    }
-    drop(first_of);
-    let mut is_first = is_first.into_iter();
-    items.retain(|_| is_first.next() == Some(true));
-    Ok(count - items.len())
 }

@@ -2,9 +2,11 @@
 
 use std::fmt;
 
-use silhouette_client::lists::Column;
+use silhouette_table::{Column, RowError};
+use silhouette_text::is_plain_ascii;
 use unicode_normalization::is_nfc;
 
+use super::items::Pairs;
 use crate::value_type::ValueError;
 
 /// A place in a text.
@@ -62,9 +64,38 @@ pub(crate) enum Problem {
     /// The fields can be separated in two ways.
     #[error("the separator may be a comma or a semicolon; insert a first line `sep=,` or `sep=;`")]
     Separator,
-    /// A quoted field extends to the end of the file.
-    #[error("a quoted field begins here and is never closed")]
-    OpenQuote,
+    /// The separator was guessed, and every line suggests another reading, for this reason.
+    #[error(
+        "the separator is unclear, since {0}; separate keys and values with tabs, or insist with --format csv for commas and \
+         semicolons, or with --column 1,2 for spaces"
+    )]
+    Guess(&'static str),
+    /// A row cannot be divided into fields.
+    #[error(transparent)]
+    Row(#[from] RowError),
+    /// The keys come from the index that pandas or R has saved in front of the columns.
+    #[error(
+        "the first column has no name, and may hold row numbers; choose the keys with --column, or give that column a name"
+    )]
+    RowNumbers,
+    /// Most lines of keys look like pairs.
+    #[error(
+        "the lines seem to have several fields; choose the keys with --column, as in --column 1, or give --format lines if each \
+         whole line is a key"
+    )]
+    WholeLines,
+    /// An object such as `{"keys": ["a", "b"]}` has the keys to look up.
+    #[error(
+        "the keys may be the names in this JSON object, or what is nested in it; extract them first, as with jq -c '.NAME[]', or \
+         jq -c keys for the names"
+    )]
+    Nested,
+    /// JSON objects have the keys to look up in a list, in some field of their own.
+    #[error("this JSON is not a list of keys; write the keys to a file first, one per line and each URL whole")]
+    JsonKeys,
+    /// A key of a list of `text` is odd in this way, and is not listed.
+    #[error("{0}; correct it, or give --format lines to take each line as it is")]
+    OddKey(&'static str),
     /// The text is not JSON.
     #[error("invalid JSON: {0}")]
     Json(String),
@@ -93,7 +124,7 @@ impl Problem {
     pub(super) fn lacks(column: &Column) -> Self {
         Self::NotSelectable(match column {
             Column::Number(number) => format!("there is no column {number}"),
-            Column::Title(name) => format!("no column is named {name:?}"),
+            Column::Title(name) => format!("no column is named {name:?}, or several are"),
         })
     }
 
@@ -191,12 +222,22 @@ impl fmt::Display for Place {
 
 impl LocatedProblem {
     pub(super) const fn is_about_a_value(&self) -> bool {
-        matches!(self.problem, Problem::Value(_))
+        matches!(self.problem, Problem::Value(_) | Problem::Nested)
     }
 
     /// Whether the input has more or other fields than a key and a value.
     pub(super) const fn is_about_columns(&self) -> bool {
         matches!(self.problem, Problem::Fields { found: 3.., expected: 2 } | Problem::NoColumn(_) | Problem::NotAPair)
+    }
+
+    /// Whether the input may be valid once the rest of it has been read.
+    pub(super) const fn may_be_incomplete(&self) -> bool {
+        matches!(self.problem, Problem::Json(_) | Problem::Row(RowError::OpenQuote))
+    }
+
+    /// The same problem, in a file that should have only keys.
+    pub(super) fn of_keys(self) -> Self {
+        if self.problem == Problem::NotAPair { self.place.with(Problem::JsonKeys) } else { self }
     }
 }
 
@@ -215,23 +256,30 @@ const KEY_CHECKS: [KeyCheck; 3] = [
     (|key| !is_nfc(key), "the key has accents as separate characters, as macOS writes them; a typed key differs"),
 ];
 
+/// What is odd about a key, if anything.
+pub(super) fn key_oddity(key: &[u8]) -> Option<&'static str> {
+    if is_plain_ascii(key) && key.trim_ascii().len() == key.len() {
+        return None;
+    }
+    let key = str::from_utf8(key).ok()?;
+    KEY_CHECKS.into_iter().find(|(is_odd, _)| is_odd(key)).map(|(_, what)| what)
+}
+
 /// Warnings about odd keys, one for each kind.
-pub(super) fn key_warnings<'a>(keys: impl Iterator<Item = (usize, &'a [u8])> + Clone) -> impl Iterator<Item = Warning> {
-    KEY_CHECKS.into_iter().filter_map(move |(is_odd, what)| {
-        let text = keys.clone().filter_map(|(line, key)| Some((line, std::str::from_utf8(key).ok()?)));
-        Warning::about(text.filter(|(_, key)| is_odd(key)).map(|(line, _)| line), what)
-    })
+pub(super) fn key_warnings(pairs: &Pairs) -> Vec<Warning> {
+    let mut warnings = Vec::<Warning>::new();
+    for (line, what) in pairs.numbered_keys().filter_map(|(line, key)| Some((line, key_oddity(key)?))) {
+        match warnings.iter_mut().find(|warning| warning.what == what) {
+            Some(warning) => warning.more += 1,
+            None => warnings.push(Warning::new(line, what)),
+        }
+    }
+    warnings
 }
 
 /// Control characters, no-break spaces, soft hyphens, zero-width spaces and byte-order marks.
 fn is_invisible(character: char) -> bool {
     character.is_control() || matches!(character, '\u{a0}' | '\u{ad}' | '\u{200b}' | '\u{202f}' | '\u{feff}')
-}
-
-/// Whether the file's last byte shows that nothing was cut off: a line end, or the end of a quoted field or JSON
-/// document.
-pub(super) fn ends_cleanly(content: &[u8]) -> bool {
-    matches!(content.last(), None | Some(b'\n' | b'\r' | b'"' | b'}' | b']'))
 }
 
 /// The warning about the last pair of a file that may have been cut off.

@@ -7,19 +7,16 @@ use serde::{
     de::{MapAccess, Visitor},
 };
 use serde_json::{Deserializer, value::RawValue};
-use silhouette_client::lists::Column;
+use silhouette_table::{Column, Columns};
 use silhouette_text::LineNumbers;
 
 use super::{
-    items::{Pair, Read},
-    jsonl::{self, begin, place},
-    problem::{LocatedProblem, Place, Problem, Warning},
+    format::Header,
+    items::Read,
+    jsonl::{self, begin, parse_value, place},
+    problem::{LocatedProblem, Place, Problem},
 };
 use crate::value_type::{Notation as _, ValueType};
-
-/// The warning about an object such as `{"keys": ["a", "b"]}`.
-const NESTED: &str = "the names in this JSON object are looked up, and not what is nested in it; to look that up, extract it \
-                      first, as with jq -c '.NAME[]'";
 
 /// The fields of a JSON object. Unlike a map, it keeps their order and their repeats.
 pub(super) struct Fields<'a>(Vec<(String, &'a RawValue)>);
@@ -59,45 +56,46 @@ impl<'a> Visitor<'a> for FieldsVisitor {
 }
 
 /// Reads each field of the object in `text` as a pair.
-pub(super) fn dictionary(text: &str, fields: Fields<'_>, kind: ValueType) -> Result<Read<Pair>, LocatedProblem> {
+pub(super) fn dictionary(text: &str, fields: Fields<'_>, kind: ValueType) -> Result<Read, LocatedProblem> {
+    let mut read = Read { form: Some("as a JSON dictionary"), has_closing_marks: true, ..Read::sized_for(text) };
     let mut numbers = LineNumbers::new(text);
-    let pair = |(key, value): (String, &RawValue)| {
+    for (key, value) in fields.0 {
         let line = numbers.at(begin(text, value.get()));
         if key.is_empty() {
             return Err(Place::line(line).with(Problem::EmptyKey));
         }
-        Ok((line, (key.into_bytes(), parse_value(text, value, kind)?)))
-    };
-    let items = fields.0.into_iter().map(pair).collect::<Result<Vec<_>, _>>()?;
-    Ok(Read { form: Some("as a JSON dictionary"), ..items.into() })
-}
-
-/// Reads the names of the fields of the object in `text`, for a round whose values have this type.
-pub(super) fn dictionary_keys(
-    text: &str,
-    fields: Fields<'_>,
-    kind: ValueType,
-) -> Result<Read<Vec<u8>>, LocatedProblem> {
-    let is_nested = |value: &RawValue| value.get().starts_with(['[', '{']) && kind.parse_json(value).is_err();
-    let is_doubtful = fields.0.iter().any(|(_, value)| is_nested(value));
-    let mut read = dictionary(text, fields, ValueType::Json)?.without_values();
-    read.warnings.extend(read.items.first().filter(|_| is_doubtful).map(|(line, _)| Warning::new(*line, NESTED)));
+        read.pairs.push(line, key.as_bytes(), &parse_value(text, value, kind)?);
+    }
     Ok(read)
 }
 
+/// Reads the names of the fields of the object in `text`, for a round whose values have this type.
+pub(super) fn dictionary_keys(text: &str, fields: Fields<'_>, kind: ValueType) -> Result<Read, LocatedProblem> {
+    let is_nested = |value: &&RawValue| value.get().starts_with(['[', '{']) && kind.parse_json(value).is_err();
+    match fields.0.iter().map(|(_, value)| *value).find(is_nested) {
+        Some(value) => Err(place(text, value.get()).with(Problem::Nested)),
+        None => dictionary(text, fields, ValueType::Json),
+    }
+}
+
 /// Reads a pair from each record. Names select the fields of objects, and numbers the elements of arrays.
-pub(super) fn pairs(
+pub(super) fn read(
     text: &str,
-    key: &Column,
-    value: Option<(&Column, ValueType)>,
-) -> Result<Read<Pair>, LocatedProblem> {
-    let pair = |(line, record): (usize, &str)| {
+    header: Header,
+    columns: &Columns,
+    values: Option<ValueType>,
+) -> Result<Read, LocatedProblem> {
+    if header == Header::Present {
+        return Err(Place::line(1).with(Problem::JsonHeader));
+    }
+    let mut read = Read { has_closing_marks: true, ..Read::sized_for(text) };
+    for (line, record) in jsonl::elements(text)? {
         let find = |column| field(record, column).ok_or_else(|| place(text, record).with(Problem::lacks_field(column)));
-        let key = jsonl::key(text, find(key)?.get())?;
-        let value = value.map(|(column, kind)| parse_value(text, find(column)?, kind)).transpose()?;
-        Ok((line, (key, value.unwrap_or_default())))
-    };
-    Ok(jsonl::elements(text)?.into_iter().map(pair).collect::<Result<Vec<_>, LocatedProblem>>()?.into())
+        let key = jsonl::key(text, find(&columns.key)?.get())?;
+        let value = columns.value.as_ref().zip(values).map(|(column, kind)| parse_value(text, find(column)?, kind));
+        read.pairs.push(line, &key, &value.transpose()?.unwrap_or_default());
+    }
+    Ok(read)
 }
 
 fn field<'a>(record: &'a str, column: &Column) -> Option<&'a RawValue> {
@@ -105,8 +103,4 @@ fn field<'a>(record: &'a str, column: &Column) -> Option<&'a RawValue> {
         Column::Title(name) => Fields::of(record)?.get(name),
         Column::Number(number) => serde_json::from_str::<Vec<&RawValue>>(record).ok()?.get(number.get() - 1).copied(),
     }
-}
-
-fn parse_value(text: &str, value: &RawValue, kind: ValueType) -> Result<Vec<u8>, LocatedProblem> {
-    kind.parse_json(value).map_err(|error| place(text, value.get()).with_value_error(error))
 }

@@ -4,17 +4,14 @@ use std::{
     borrow::Cow,
     ffi::OsString,
     fmt, io,
+    os::unix::fs::FileTypeExt as _,
     path::{Path, PathBuf},
 };
 
 use silhouette_text::{DecodeError, decode};
 
 use super::{
-    download::DownloadError,
-    error::InputError,
-    format::Format,
-    problem::{LocatedProblem, Warning},
-    secret_url::SecretUrl,
+    download::DownloadError, error::InputError, format::Format, problem::LocatedProblem, secret_url::SecretUrl,
 };
 
 /// The source of input.
@@ -55,7 +52,7 @@ impl Source {
     }
 
     /// The format that the file name implies.
-    pub(super) fn format(&self) -> Option<Format> {
+    pub(crate) fn format(&self) -> Option<Format> {
         match self {
             Self::StandardInput => None,
             Self::File(path) => Format::of_name(path),
@@ -74,19 +71,19 @@ impl Source {
         }
     }
 
-    /// The error for a source that has an archive in place of a list.
-    pub(crate) fn archive(&self, cause: DecodeError) -> InputError {
-        match self {
-            Self::Url(url) => InputError::DownloadedArchive(url.clone().into()),
-            _ => InputError::NotText { source_name: self.to_string(), cause, advice: "" },
-        }
+    /// Whether another program writes the content as it is read, and so may have failed halfway.
+    pub(super) fn is_pipe(&self) -> bool {
+        let is_pipe = |path: &Path| path == "/dev/stdin" || path.metadata().is_ok_and(|it| it.file_type().is_fifo());
+        *self == Self::StandardInput || matches!(self, Self::File(path) if is_pipe(path))
     }
 
     /// A file's content as text.
     pub(super) fn text<'a>(&self, content: &'a [u8]) -> Result<Cow<'a, str>, InputError> {
         decode(content).map_err(|cause| {
             // Tables and JSON must be text.
-            let may_be_bytes = matches!(cause, DecodeError::NotUtf8 { .. }) && self.format().is_none();
+            let may_be_bytes = matches!(cause, DecodeError::NotUtf8 { .. })
+                && self.format().is_none()
+                && !matches!(self, Self::Url(_));
             let advice = if may_be_bytes { "; --format tsv accepts any bytes" } else { "" };
             InputError::NotText { source_name: self.to_string(), cause, advice }
         })
@@ -94,9 +91,5 @@ impl Source {
 
     pub(super) fn malformed(&self, problem: LocatedProblem) -> InputError {
         InputError::Malformed { source_name: self.to_string(), problem, advice: "" }
-    }
-
-    pub(super) fn sentences(&self, warnings: Vec<Warning>) -> Vec<String> {
-        warnings.into_iter().map(|warning| format!("{self}, {warning}")).collect()
     }
 }

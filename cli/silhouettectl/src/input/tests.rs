@@ -1,16 +1,38 @@
+mod rounds;
+
 use std::{ffi::OsString, io::Write as _, path::Path};
 
 use proptest::prelude::*;
 use silhouette_fuzz::{config, disturbed};
 use silhouette_text::{LineNumbers, decode};
 
-use super::{format::Format, items::Pair, *};
+use super::{format::Format, *};
 use crate::value_type::ValueType;
 
 const TEXT: ValueType = ValueType::Text;
 
+type Pair = (Vec<u8>, Vec<u8>);
+
 fn layout(format: Option<Format>) -> Layout {
-    Layout { format, header: false }
+    Layout { format, ..Layout::default() }
+}
+
+const fn file(source: &Source, layout: Layout) -> InputFile<'_> {
+    InputFile { source, layout, columns: None, is_for_round: false }
+}
+
+fn publication(name: &str, content: &[u8], layout: Layout, kind: ValueType) -> Result<Publication, InputError> {
+    file(&source(name), layout).publication(&content.into(), kind, false)
+}
+
+fn keys(name: &str, content: &[u8], layout: Layout, kind: ValueType) -> Result<Vec<Vec<u8>>, InputError> {
+    Ok(file(&source(name), layout).keys(content, kind)?.keys.keys().map(<[u8]>::to_vec).collect())
+}
+
+impl Publication {
+    fn listed(&self) -> Vec<Pair> {
+        self.pairs.iter().map(|(key, value)| (key.to_vec(), value.to_vec())).collect()
+    }
 }
 
 fn source(name: &str) -> Source {
@@ -18,7 +40,7 @@ fn source(name: &str) -> Source {
 }
 
 fn read(name: &str, content: &[u8]) -> Result<Publication, String> {
-    source(name).publication(content, layout(None), TEXT).map_err(|error| error.to_string())
+    publication(name, content, layout(None), TEXT).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -35,7 +57,8 @@ fn a_duplicate_key_is_reported_with_both_lines() {
 
 #[test]
 fn keys_are_bare_only_if_no_line_has_a_value() {
-    let read = |name, content: &str| source(name).publication_or_keys(content.as_bytes(), layout(None), TEXT);
+    let read =
+        |name, content: &str| file(&source(name), layout(None)).publication(&content.as_bytes().into(), TEXT, true);
     let expected = [(b"a.test".to_vec(), Vec::new()), (b"b.test".to_vec(), Vec::new())];
     for (name, content) in [
         ("list.txt", "\u{feff}a.test\r\n\r\nb.test\r\na.test"),
@@ -43,7 +66,7 @@ fn keys_are_bare_only_if_no_line_has_a_value() {
         ("list.tsv", "a.test\t\nb.test\t\na.test\t\n"),
     ] {
         let list = read(name, content).expect(name);
-        assert_eq!((&list.pairs[..], list.repeats), (&expected[..], 1), "{name}");
+        assert_eq!((&list.listed()[..], list.repeats), (&expected[..], 1), "{name}");
     }
     assert!(read("list.txt", "a.test\tmalware\nb.test\n").is_err());
     let hosts = read("hosts", "# Title\n0.0.0.0 a.test\n").expect("two keys");
@@ -52,22 +75,22 @@ fn keys_are_bare_only_if_no_line_has_a_value() {
 
 #[test]
 fn the_format_follows_from_the_name_and_else_from_the_content() {
-    let pairs = |name, content: &str| read(name, content.as_bytes()).expect(name).pairs;
+    let pairs = |name, content: &str| read(name, content.as_bytes()).expect(name).listed();
     assert_eq!(pairs("p.csv", "key,value\na\tb,1\n"), [(b"a\tb".to_vec(), b"1".to_vec())]);
     assert_eq!(pairs("p.json", "[{\"key\": \"a\", \"value\": \"1\"}]"), [(b"a".to_vec(), b"1".to_vec())]);
     assert_eq!(pairs("-", "a,b\t1\n"), [(b"a,b".to_vec(), b"1".to_vec())]);
     let table = read("-", b"a,1\nb,2\n").expect("it has pairs");
     assert_eq!(table.summary(), "standard input: 2 pairs, separated by commas");
-    let keys = |name, content: &[u8]| source(name).list(content, layout(None), TEXT).expect(name).keys;
-    assert_eq!(keys("keys.txt", b"Surname, Given\n"), [b"Surname, Given"]);
+    let keys = |name, content: &[u8]| keys(name, content, layout(None), TEXT).expect(name);
+    assert_eq!(keys("keys.txt", b"Surname, Given\nAnn\nBo\n")[0], b"Surname, Given");
     assert_eq!(keys("keys.csv", b"\"Surname, Given\",3\n"), [b"Surname, Given"]);
 }
 
 #[test]
 fn an_explicit_line_format_takes_bytes_unchanged() {
-    let exact = |content: &[u8]| source("p.csv").publication(content, layout(Some(Format::Tsv)), TEXT);
+    let exact = |content: &[u8]| publication("p.csv", content, layout(Some(Format::Tsv)), TEXT);
     let bytes = b"\xef\xbb\xbfgr\xf6\xdfe\t\"1\"\t\n";
-    assert_eq!(exact(bytes).expect("a pair").pairs, [(b"\xef\xbb\xbfgr\xf6\xdfe".to_vec(), b"\"1\"\t".to_vec())]);
+    assert_eq!(exact(bytes).expect("a pair").listed(), [(b"\xef\xbb\xbfgr\xf6\xdfe".to_vec(), b"\"1\"\t".to_vec())]);
     assert!(exact(b"a\t1\r\n").is_err());
 }
 
@@ -94,7 +117,7 @@ fn likely_mistakes_are_reported_by_line() {
 }
 
 #[test]
-fn titles_are_never_a_pair_without_a_warning_and_its_advice_works() {
+fn titles_are_suspected_and_the_advice_works() {
     let pairs = |pairs: [(&str, &str); 2]| pairs.map(|(key, value)| (key.into(), value.into())).to_vec();
     for (titles, rows) in [
         (["vertex", "level"], [("a", "1"), ("b", "2.5")]),
@@ -113,15 +136,21 @@ fn titles_are_never_a_pair_without_a_warning_and_its_advice_works() {
         ] {
             let lines = std::iter::once(titles).chain(rows.map(<[&str; 2]>::from));
             let content = lines.map(|fields| fields.join(separator) + "\n").collect::<String>();
-            let read = |header| source(name).publication(content.as_bytes(), Layout { format, header }, TEXT);
-            let warnings = read(false).expect(&content).warnings;
-            assert!(warnings.len() == 1 && warnings[0].contains("line 1: this looks like column names"), "{content:?}");
+            let read =
+                |header| publication(name, content.as_bytes(), Layout { format, header, no_header: false }, TEXT);
+            let Publication { suspected_header, warnings, .. } = read(false).expect(&content);
+            assert_eq!(suspected_header.is_some(), titles[1] != "0", "{content:?}");
+            let messages: Vec<_> = suspected_header.iter().chain(&warnings).collect();
+            assert!(matches!(messages[..], [message] if message.contains("line 1: this looks like column names")));
             let skipped = read(true).expect(&content);
             assert_eq!(
-                (skipped.pairs, skipped.lines, skipped.warnings),
-                (pairs(rows), vec![2, 3], vec![]),
+                (skipped.listed(), skipped.pairs.line(0), skipped.warnings),
+                (pairs(rows), 2, vec![]),
                 "{content:?}"
             );
+            let kept = publication(name, content.as_bytes(), Layout { format, header: false, no_header: true }, TEXT)
+                .expect(&content);
+            assert_eq!((kept.pairs.len(), kept.suspected_header, kept.warnings), (3, None, vec![]), "{content:?}");
         }
     }
 }
@@ -131,8 +160,11 @@ fn ordinary_first_pairs_cause_no_warning() {
     for content in
         ["a,1\nb,2\n", "a,x\nb,y\n", "name,Alice\nhome,Rome\n", "v1,x\nv2,y\n", "key,value\na,x\nb,1\n", "a,x\n"]
     {
-        assert_eq!(read("p.csv", content.as_bytes()).expect(content).warnings, [""; 0], "{content:?}");
+        let read = read("p.csv", content.as_bytes()).expect(content);
+        assert_eq!((read.warnings, read.suspected_header), (vec![], None), "{content:?}");
     }
+    let documents = publication("-", b"a\t{\"n\": 1}\nb\t2\nc\t3\n", layout(None), ValueType::Json);
+    assert_eq!(documents.expect("it has pairs").suspected_header, None);
 }
 
 #[test]
@@ -140,23 +172,24 @@ fn titles_that_are_not_a_valid_pair_are_refused_with_advice_that_works() {
     for content in
         ["vertex,level\na,1\n", "vertex\tlevel\na\t1\n", "vertex level\na 1\n", ",0\na,1\n", "level,key\n1,a\n"]
     {
-        let read =
-            |header| source("-").publication(content.as_bytes(), Layout { format: None, header }, ValueType::I64);
+        let read = |header| {
+            publication("-", content.as_bytes(), Layout { format: None, header, no_header: false }, ValueType::I64)
+        };
         let refused = read(false).expect_err(content).to_string();
         assert!(refused.ends_with("if the first line has column names, add --header"), "{refused}");
-        assert_eq!(read(true).expect(content).pairs, [(b"a".to_vec(), 1_i64.to_le_bytes().to_vec())]);
+        assert_eq!(read(true).expect(content).listed(), [(b"a".to_vec(), 1_i64.to_le_bytes().to_vec())]);
     }
 }
 
 #[test]
 fn skipping_titles_loses_no_pair_and_no_quotes() {
-    let titled = Layout { format: None, header: true };
-    let pairs = |content: &str| source("-").publication(content.as_bytes(), titled, TEXT).expect(content).pairs;
+    let titled = Layout { format: None, header: true, no_header: false };
+    let pairs = |content: &str| publication("-", content.as_bytes(), titled, TEXT).expect(content).listed();
     assert_eq!(pairs("{\"key\": \"a\", \"value\": \"1\"}\n"), [(b"a".to_vec(), b"1".to_vec())]);
     assert_eq!(pairs("key\tvalue\na\t\"1\"\n"), [(b"a".to_vec(), b"\"1\"".to_vec())]);
     assert_eq!(pairs("value\tnote\tkey\n1\tx\ta\n"), [(b"a".to_vec(), b"1".to_vec())]);
     for content in ["vertex,level\na,1\n", "vertex\tlevel\na\t1\n", "vertex\na\n"] {
-        assert_eq!(source("-").list(content.as_bytes(), titled, TEXT).expect(content).keys, [b"a"]);
+        assert_eq!(keys("-", content.as_bytes(), titled, TEXT).expect(content), [b"a"]);
     }
 }
 
@@ -231,9 +264,9 @@ proptest! {
             [("p.tsv", &rows, "\t"), ("-", &rows, "\t"), ("p.csv", &table, ","), ("p.csv", &table, ";"), ("p.csv", &table, "\t")]
         {
             let content = variant.content(rows, separator);
-            let found = read(name, &content).map(|publication| publication.pairs);
+            let found = read(name, &content).map(|publication| publication.listed());
             prop_assert_eq!(found, Ok(expected.clone()), "{} {:?}: {}", name, separator, String::from_utf8_lossy(&content));
-            let keys = source(name).list(&content, layout(None), TEXT).expect("it has keys").keys;
+            let keys = keys(name, &content, layout(None), TEXT).expect("it has keys");
             prop_assert_eq!(keys, expected.iter().map(|(key, _)| key.clone()).collect::<Vec<_>>());
         }
     }
@@ -260,14 +293,14 @@ proptest! {
         header: bool,
         kind in prop::sample::select(ValueType::ALL),
     ) {
-        for format in [None, Some(Format::Tsv), Some(Format::Csv), Some(Format::Jsonl)] {
-            let layout = Layout { format, header };
+        for format in [None, Some(Format::Tsv), Some(Format::Csv), Some(Format::Jsonl), Some(Format::Lines)] {
+            let layout = Layout { format, header, no_header: false };
             let lines = decode(&content).map_or(1, |text| LineNumbers::new(&text).at(text.len()));
-            if let Ok(found) = source(name).publication(&content, layout, kind) {
+            if let Ok(found) = publication(name, &content, layout, kind) {
                 prop_assert!(found.pairs.iter().all(|(key, _)| !key.is_empty()));
-                prop_assert!(format == Some(Format::Tsv) || found.lines.iter().all(|line| (1..=lines).contains(line)));
+                prop_assert!(format == Some(Format::Tsv) || found.pairs.numbered_keys().all(|(line, _)| (1..=lines).contains(&line)));
             }
-            let _ = source(name).list(&content, layout, kind);
+            let _ = keys(name, &content, layout, kind);
         }
     }
 }

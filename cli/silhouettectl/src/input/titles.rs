@@ -1,13 +1,18 @@
-//! Notices a line of column titles, such as `vertex,level`, that was read as the first pair.
-//!
-//! Any line may be a real pair, so this only leads to a warning. `--header` says that the line has titles.
+//! Notices what is not data in a table: column titles that were read as the first pair, a caption, or row numbers.
 
 use std::borrow::Cow;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use silhouette_client::lists::is_title;
+use silhouette_table::{SAMPLE_ROWS, is_comment};
 
-use super::{items::Pair, problem::Warning};
+use super::{
+    items::Pairs,
+    problem::{LocatedProblem, Place, Problem, Warning},
+};
 use crate::value_type::ValueType;
+
+const ADVICE: &str = "this looks like column names; add --header to skip the line, or --no-header to publish it";
 
 /// Words that are more likely the title of a column than a key, whatever the value is.
 const KEY_TITLES: [&str; 8] = ["key", "keys", "id", "vertex", "vertices", "node", "nodes", "index"];
@@ -17,24 +22,53 @@ const COMMON_TITLES: [&str; 22] = [
     "count", "score", "weight", "rank", "group", "type", "status", "city", "country",
 ];
 
-/// A warning if the first pair looks like titles.
-pub(super) fn warning(pairs: &[(usize, Pair)], kind: ValueType) -> Option<Warning> {
-    let ((line, (key, value)), rest) = pairs.split_first()?;
+/// How much the first pair looks like titles. Any line may be a real pair.
+pub(super) enum Suspicion {
+    /// Its key is a usual title, but its value is a number.
+    Weak(Warning),
+    Strong(Warning),
+}
+
+/// Looks at the first pair of a table without known titles.
+pub(super) fn suspect(pairs: &Pairs, kind: ValueType, has_bare_keys: bool) -> Option<Suspicion> {
+    // Titles are not valid JSON, and an object above numbers would stand out.
+    let (key, value) = pairs.iter().next().filter(|_| kind != ValueType::Json)?;
     let (key, value) = (String::from_utf8_lossy(key).trim().to_lowercase(), text(value, kind).trim().to_lowercase());
+    let warning = Warning::new(pairs.line(0), ADVICE);
+    if has_bare_keys {
+        return is_title(&key).then_some(Suspicion::Strong(warning));
+    }
     let is_known = KEY_TITLES.contains(&key.as_str())
         || key.ends_with("_id")
         || [&key, &value].iter().all(|word| COMMON_TITLES.contains(&word.as_str()));
-    let most = |holds: &dyn Fn(&Pair) -> bool| rest.iter().filter(|(_, pair)| holds(pair)).count() * 2 > rest.len();
-    let has_digit = |key: &[u8]| key.iter().any(u8::is_ascii_digit);
-    let stands_out = || {
-        most(&|(_, value)| is_number(&text(value, kind)))
-            || !has_digit(key.as_bytes()) && most(&|(key, _)| has_digit(key))
+    let rest = || pairs.iter().skip(1).take(SAMPLE_ROWS);
+    let most = |holds: &dyn Fn(&[u8], &[u8]) -> bool| {
+        rest().filter(|(key, value)| holds(key, value)).count() * 2 > rest().len()
     };
-    let is_word = value.contains(char::is_alphabetic) && !is_number(&value);
-    (is_known || is_word && stands_out()).then_some(Warning::new(
-        *line,
-        "this looks like column names, but is treated as a pair; add --header to skip it",
-    ))
+    let has_digit = |key: &[u8]| key.iter().any(u8::is_ascii_digit);
+    let stands_out =
+        most(&|_, value| is_number(&text(value, kind))) || !has_digit(key.as_bytes()) && most(&|key, _| has_digit(key));
+    let is_commented = is_comment(&key) && key.contains(char::is_alphabetic);
+    if is_commented || !is_number(&value) && (is_known || stands_out && value.contains(char::is_alphabetic)) {
+        return Some(Suspicion::Strong(warning));
+    }
+    is_known.then_some(Suspicion::Weak(warning))
+}
+
+/// Refuses keys that may be the index which pandas or R has saved in front of the columns. The text begins with titles.
+pub(super) fn refuse_row_numbers(text: &str, pairs: &Pairs) -> Result<(), LocatedProblem> {
+    let mut lines = (1..).zip(silhouette_text::lines(text)).filter(|(_, line)| !line.trim().is_empty());
+    let Some(((line, titles), (_, row))) = lines.next().zip(lines.next()) else { return Ok(()) };
+    let marks = [',', ';', '\t'];
+    // The first title is empty, or R's `write.table` has left it out.
+    let lacks_first_title = titles.trim_start_matches("\"\"").trim_start_matches("Unnamed: 0").starts_with(marks)
+        || titles.matches('\t').count() + 1 == row.matches('\t').count();
+    let first_field = row.split(marks).next().unwrap_or_default().trim_matches('"');
+    let has_keys_first = pairs.keys().next() == Some(first_field.as_bytes());
+    if lacks_first_title && has_keys_first && pairs.keys().all(|key| key.iter().all(u8::is_ascii_digit)) {
+        return Err(Place::line(line).with(Problem::RowNumbers));
+    }
+    Ok(())
 }
 
 /// Finds a title above the pairs: a line without a value, with a blank line between it and the first line that has one.

@@ -4,28 +4,24 @@
 //! ignored, so that a published file can be used to look up its keys.
 
 use super::{
-    items::Pair,
+    format::Header,
+    items::Read,
     problem::{LocatedProblem, Place, Problem},
 };
 use crate::value_type::{Notation as _, ValueType};
 
-/// Reads pairs, each with its line.
-pub(super) fn pairs(content: &[u8], header: bool, kind: ValueType) -> Result<Vec<(usize, Pair)>, LocatedProblem> {
-    let pair = |(line, text): (usize, &[u8])| {
+/// Reads pairs. Without a type, the values are ignored.
+pub(super) fn read(content: &[u8], header: Header, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
+    let mut read = Read { is_untitled: true, ..Read::sized_for(content) };
+    for (line, text) in lines(content).skip(usize::from(header == Header::Present)) {
         let (key, value) = split(line, text)?;
-        let value = value.ok_or_else(|| Place::line(line).with(Problem::NoTab))?;
-        let begins = Place::column(line, key.len() + 2);
-        Ok((line, (key.to_vec(), kind.parse(value).map_err(|error| begins.with_value_error(error))?)))
-    };
-    lines(content).skip(header.into()).map(pair).collect()
-}
-
-/// Reads keys.
-pub(super) fn keys(content: &[u8], header: bool) -> Result<Vec<(usize, Vec<u8>)>, LocatedProblem> {
-    lines(content)
-        .skip(header.into())
-        .map(|(line, text)| split(line, text).map(|(key, _)| (line, key.to_vec())))
-        .collect()
+        let parse = |kind: ValueType| {
+            let value = value.ok_or_else(|| Place::line(line).with(Problem::NoTab))?;
+            kind.parse(value).map_err(|error| Place::column(line, key.len() + 2).with_value_error(error))
+        };
+        read.pairs.push(line, key, &values.map(parse).transpose()?.unwrap_or_default());
+    }
+    Ok(read)
 }
 
 /// Lines and their numbers from 1. The last one may lack its line end.
@@ -51,20 +47,25 @@ fn split(line: usize, text: &[u8]) -> Result<(&[u8], Option<&[u8]>), LocatedProb
 mod tests {
     use super::*;
 
-    fn text(content: &[u8]) -> Result<Vec<(usize, Pair)>, String> {
-        pairs(content, false, ValueType::Text).map_err(|problem| problem.to_string())
+    fn listed(content: &[u8], values: Option<ValueType>) -> Result<Vec<(usize, String, String)>, String> {
+        read(content, Header::Unknown, values).map(|read| read.listed()).map_err(|problem| problem.to_string())
     }
 
-    fn pair(line: usize, key: &[u8], value: &[u8]) -> (usize, Pair) {
-        (line, (key.to_vec(), value.to_vec()))
+    fn text(content: &[u8]) -> Result<Vec<(usize, String, String)>, String> {
+        listed(content, Some(ValueType::Text))
+    }
+
+    fn pair(line: usize, key: &str, value: &str) -> (usize, String, String) {
+        (line, key.into(), value.into())
     }
 
     #[test]
     fn pairs_are_taken_byte_for_byte() {
         assert_eq!(text(b""), Ok(vec![]));
-        assert_eq!(text(b"a\t1\nb\t\n"), Ok(vec![pair(1, b"a", b"1"), pair(2, b"b", b"")]));
-        assert_eq!(text(b"a b\t 1\t2 "), Ok(vec![pair(1, b"a b", b" 1\t2 ")]));
-        assert_eq!(text(b"\xff\x00\t\xfe"), Ok(vec![pair(1, b"\xff\x00", b"\xfe")]));
+        assert_eq!(text(b"a\t1\nb\t\n"), Ok(vec![pair(1, "a", "1"), pair(2, "b", "")]));
+        assert_eq!(text(b"a b\t 1\t2 "), Ok(vec![pair(1, "a b", " 1\t2 ")]));
+        let bytes = read(b"\xff\x00\t\xfe", Header::Unknown, Some(ValueType::Text)).expect("a pair");
+        assert_eq!(bytes.pairs.get(0), (&b"\xff\x00"[..], &b"\xfe"[..]));
     }
 
     #[test]
@@ -79,20 +80,20 @@ mod tests {
 
     #[test]
     fn a_value_of_another_type_is_named_by_its_column() {
-        let message = |kind, content: &[u8]| pairs(content, false, kind).expect_err("it is wrong").to_string();
+        let message = |kind, content: &[u8]| listed(content, Some(kind)).expect_err("it is wrong");
         assert_eq!(message(ValueType::F64, b"a\t1\nbcd\tx\n"), "line 2, column 5: the value is not a valid f64");
         assert_eq!(
             message(ValueType::Json, b"a\t{\"b\": tru}\n"),
             "line 1, column 12: the value is not a valid JSON document"
         );
-        assert_eq!(pairs(b"a\t2\n", false, ValueType::U64), Ok(vec![pair(1, b"a", &2_u64.to_le_bytes())]));
+        assert_eq!(listed(b"a\t2\n", Some(ValueType::U64)), Ok(vec![pair(1, "a", "\x02\0\0\0\0\0\0\0")]));
     }
 
     #[test]
     fn keys_may_be_read_from_a_published_file_and_repeat() {
-        let expected = vec![(1, b"a".to_vec()), (2, b"b".to_vec()), (3, b"a".to_vec())];
-        assert_eq!(keys(b"a\nb\ta value\na\n", false), Ok(expected));
-        assert_eq!(keys(b"a\n\n", false).expect_err("it is empty").to_string(), "line 2, column 1: the key is empty");
-        assert_eq!(keys(b"", false), Ok(vec![]));
+        let expected = vec![pair(1, "a", ""), pair(2, "b", ""), pair(3, "a", "")];
+        assert_eq!(listed(b"a\nb\ta value\na\n", None), Ok(expected));
+        assert_eq!(listed(b"a\n\n", None), Err("line 2, column 1: the key is empty".to_owned()));
+        assert_eq!(listed(b"", None), Ok(vec![]));
     }
 }

@@ -11,16 +11,14 @@ use silhouette_client::{Limits, Reason, ValueType};
 use silhouette_text::{DecodeError, GZIP, SizeLimit};
 use tokio::task::spawn_blocking;
 
-use super::{download::DownloadError, error::InputError, format::Layout, round_file::RoundFile, source::Source};
+use super::{download::DownloadError, error::InputError, parsing::InputFile, source::Source};
 use crate::failure::Failure;
 
-/// Parsing takes more than twice this many bytes of memory for each line, in addition to the line's text.
-const LINE_OVERHEAD_BYTES: u64 = 64;
+/// Only JSON, which may have all its pairs in one line, can have a longer line. A key and a value take far less, even if escaped.
+const MAX_LINE_BYTES: usize = 16 << 20;
 
 /// The default limits of a round. Smaller input is read without waiting for a node, so that its mistakes are reported at once.
 const USUAL_ROUND: Size = Size { lines: 1 << 20, bytes: 256 << 20 };
-
-const ADVICE_FOR_KEYS: &str = "look up its keys in several portions";
 
 #[derive(Debug, Clone, Copy)]
 struct Size {
@@ -37,17 +35,43 @@ impl Size {
     }
 }
 
-/// Where pairs are published.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Destination<'a> {
-    Round(RoundFile<'a>),
-    Series,
+/// Input of up to this size is parsed once before a node is asked, so that its mistakes are reported at once. The type of the
+/// values is known only afterwards, and parsing larger input twice would take longer than the rest of the command.
+pub(crate) const EARLY_CHECK_BYTES: usize = 1 << 18;
+
+/// The content of a source, after any decompression.
+#[derive(Debug, Default)]
+pub(crate) struct Content {
+    pub(crate) bytes: Vec<u8>,
+    /// Compressed data has a checksum, which shows that it is complete.
+    pub(super) was_compressed: bool,
 }
 
-impl Destination<'_> {
+#[cfg(test)]
+impl From<&[u8]> for Content {
+    fn from(bytes: &[u8]) -> Self {
+        Self { bytes: bytes.to_vec(), was_compressed: false }
+    }
+}
+
+/// What input is read for.
+#[derive(Debug, Clone, Copy)]
+enum Purpose {
+    Round,
+    Series,
+    Lookup,
+}
+
+impl Purpose {
+    /// The command takes up to twice this many bytes of memory for each line, in addition to the line's text.
+    const fn line_overhead(self) -> u64 {
+        if matches!(self, Self::Lookup) { 250 } else { 64 }
+    }
+
+    /// What to do if the input is too large.
     const fn advice(self) -> &'static str {
         match self {
-            Self::Round(_) => {
+            Self::Round => {
                 "divide the pairs among several rounds, or start a round with higher limits; to publish a long list of keys, \
                  use silhouettectl series publish --keys"
             }
@@ -55,6 +79,7 @@ impl Destination<'_> {
                 "for a long list, add --keys, which reads the file as a stream; without it, the list must fit into memory \
                  and into one round, whose limits an administrator can raise with silhouettectl cluster limits"
             }
+            Self::Lookup => "look up its keys in several portions",
         }
     }
 }
@@ -74,66 +99,64 @@ impl Capacity {
     }
 }
 
-impl Source {
+impl InputFile<'_> {
     /// Reads keys to look up, and decompresses them.
-    pub(crate) async fn read(&self, layout: Layout) -> Result<Vec<u8>, InputError> {
-        let reader = Reader::open(self, None, layout, ADVICE_FOR_KEYS).await?;
-        Ok(reader.read_beyond(Size::UNLIMITED).await?.content)
+    pub(crate) async fn read_keys(self) -> Result<Vec<u8>, InputError> {
+        let reader = Reader::open(self, None, Purpose::Lookup).await?;
+        Ok(reader.read_beyond(Size::UNLIMITED).await?.content.bytes)
     }
 
     /// Reads pairs to publish, or takes those that were `downloaded`, and decompresses them. `capacity` is awaited only if they
     /// are many.
     pub(crate) async fn read_pairs(
-        &self,
+        self,
         downloaded: Option<Vec<u8>>,
-        layout: Layout,
-        destination: Destination<'_>,
         capacity: impl Future<Output = Result<Capacity, Failure>>,
-    ) -> Result<Vec<u8>, Failure> {
-        let reader = Reader::open(self, downloaded, layout, destination.advice()).await?;
-        let mut reader = reader.read_beyond(USUAL_ROUND.with_margin()).await?;
+    ) -> Result<Content, Failure> {
+        let purpose = if self.is_for_round { Purpose::Round } else { Purpose::Series };
+        let mut reader = Reader::open(self, downloaded, purpose).await?.read_beyond(USUAL_ROUND.with_margin()).await?;
         if reader.has_more {
             let capacity = Box::pin(capacity).await?;
             reader = reader.read_beyond(capacity.size().with_margin()).await?;
             if reader.has_more {
-                self.check_beginning(&reader.content, layout, destination, &capacity)?;
+                let bytes = &mut reader.content.bytes;
+                let last_line =
+                    bytes.split_off(bytes.iter().rposition(|byte| *byte == b'\n').map_or(bytes.len(), |end| end + 1));
+                bytes.shrink_to_fit();
+                self.check_beginning(&reader.content, purpose, &capacity)?;
+                reader.content.bytes.reserve_exact(last_line.len());
+                reader.content.bytes.extend(last_line);
             }
         }
         Ok(reader.read_beyond(Size::UNLIMITED).await?.content)
     }
 
-    /// Fails if these first bytes already have more than the round accepts. Only parsing shows that, since a repeated pair counts
-    /// once, and a pair may take several lines.
-    fn check_beginning(
-        &self,
-        content: &[u8],
-        layout: Layout,
-        destination: Destination<'_>,
-        capacity: &Capacity,
-    ) -> Result<(), Failure> {
-        let whole_lines = &content[..content.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1)];
-        let read = match destination {
-            Destination::Round(file) => file.publication_or_keys(whole_lines, capacity.value_type),
-            Destination::Series => self.publication_or_keys(whole_lines, layout, capacity.value_type),
+    /// Fails if these first lines are malformed, or already have more than the round accepts. Only parsing shows that, since a
+    /// repeated pair counts once, and a pair may take several lines.
+    fn check_beginning(self, content: &Content, purpose: Purpose, capacity: &Capacity) -> Result<(), Failure> {
+        let pairs = match self.publication(content, capacity.value_type, true) {
+            Ok(publication) => publication.pairs,
+            Err(InputError::Malformed { problem, .. }) if problem.may_be_incomplete() => return Ok(()),
+            // The cut may be within a character, at least in UTF-16.
+            Err(InputError::NotText { .. }) => return Ok(()),
+            Err(error) => return Err(error.into()),
         };
-        // An error may come from the cut, as in a JSON array.
-        let Ok(publication) = read else { return Ok(()) };
-        let bytes: usize = publication.pairs.iter().map(|(key, value)| key.len() + value.len()).sum();
         let most = capacity.size();
-        let (limit, reason) = if publication.pairs.len() as u64 > most.lines {
-            let is_round = matches!(destination, Destination::Round(_));
-            let reason = if is_round { Reason::TooManyPairs } else { Reason::RoundTooLarge };
+        let (limit, reason) = if pairs.len() as u64 > most.lines {
+            let reason = if self.is_for_round { Reason::TooManyPairs } else { Reason::RoundTooLarge };
             (format!("{} pairs (max_pairs)", most.lines), reason)
-        } else if bytes as u64 > most.bytes {
+        } else if pairs.bytes() as u64 > most.bytes {
             (format!("{} bytes (max_bytes_per_round)", most.bytes), Reason::RoundTooLarge)
         } else {
             return Ok(());
         };
-        let advice = destination.advice();
-        let problem = format!("{self} exceeds the round's limit of {limit}, so nothing was published; {advice}");
+        let (source, advice) = (self.source, purpose.advice());
+        let problem = format!("{source} exceeds the round's limit of {limit}, so nothing was published; {advice}");
         Err(Failure::TooLarge { problem, reason })
     }
+}
 
+impl Source {
     /// Reads a setting, such as a URL.
     pub(super) async fn read_small(&self) -> Result<Vec<u8>, InputError> {
         let (source, limit) = (self.clone(), SizeLimit::SMALL_FILE);
@@ -168,74 +191,78 @@ async fn blocking<T: Send + 'static>(read: impl FnOnce() -> io::Result<T> + Send
 /// A source that is being read.
 struct Reader {
     source: Source,
-    /// What to do if the source is too large.
-    advice: &'static str,
+    purpose: Purpose,
     limit: SizeLimit,
     stream: Box<dyn Read + Send>,
-    is_compressed: bool,
-    content: Vec<u8>,
+    content: Content,
     lines: u64,
+    /// The length of the content after the last block that had a line end.
+    last_line_start: usize,
     has_more: bool,
 }
 
 impl Reader {
-    async fn open(
-        source: &Source,
-        downloaded: Option<Vec<u8>>,
-        layout: Layout,
-        advice: &'static str,
-    ) -> Result<Self, InputError> {
-        let (own, limit) = (source.clone(), SizeLimit::half_of_memory());
+    async fn open(file: InputFile<'_>, downloaded: Option<Vec<u8>>, purpose: Purpose) -> Result<Self, InputError> {
+        let (source, limit, takes_bytes) = (file.source.clone(), SizeLimit::half_of_memory(), file.takes_bytes());
         let opened = blocking(move || {
             let mut stream: Box<dyn Read + Send> = match downloaded {
                 Some(content) => Box::new(Cursor::new(content)),
-                None => own.open(limit)?,
+                None => source.open(limit)?,
             };
             let mut start = Vec::new();
             // A terminal would wait for more input if it were read again after its end.
             if !limit.read_block(&mut stream, &mut start)? {
                 stream = Box::new(io::empty());
             }
-            let is_compressed = start.starts_with(GZIP) && !layout.takes_any_bytes();
+            let content = Content { bytes: Vec::new(), was_compressed: start.starts_with(GZIP) && !takes_bytes };
             let stream = Cursor::new(start).chain(stream);
             let stream: Box<dyn Read + Send> =
-                if is_compressed { Box::new(MultiGzDecoder::new(stream)) } else { Box::new(stream) };
-            Ok(Self {
-                source: own,
-                advice,
-                limit,
-                stream,
-                is_compressed,
-                content: Vec::new(),
-                lines: 0,
-                has_more: true,
-            })
+                if content.was_compressed { Box::new(MultiGzDecoder::new(stream)) } else { Box::new(stream) };
+            Ok(Self { source, purpose, limit, stream, content, lines: 0, last_line_start: 0, has_more: true })
         });
-        opened.await.map_err(|cause| explain(source, false, advice, cause))
+        opened.await.map_err(|cause| explain(file.source, false, purpose, cause))
     }
 
     /// Reads until the content has more than this many lines or bytes, or has ended.
     async fn read_beyond(mut self, size: Size) -> Result<Self, InputError> {
-        let (source, is_compressed, advice) = (self.source.clone(), self.is_compressed, self.advice);
+        let (source, is_compressed, purpose) = (self.source.clone(), self.content.was_compressed, self.purpose);
         let read = blocking(move || {
-            while self.has_more && self.lines <= size.lines && self.content.len() as u64 <= size.bytes {
-                let start = self.content.len();
-                self.has_more = self.limit.read_block(&mut self.stream, &mut self.content)?;
-                self.lines += self.content[start..].iter().map(|byte| u64::from(*byte == b'\n')).sum::<u64>();
-                self.limit.check(self.content.len() as u64 + self.lines * LINE_OVERHEAD_BYTES)?;
+            while self.has_more && self.lines <= size.lines && self.content.bytes.len() as u64 <= size.bytes {
+                self.read_block()?;
             }
             Ok(self)
         });
-        read.await.map_err(|cause| explain(&source, is_compressed, advice, cause))
+        read.await.map_err(|cause| explain(&source, is_compressed, purpose, cause))
+    }
+
+    fn read_block(&mut self) -> io::Result<()> {
+        let (start, bytes) = (self.content.bytes.len(), &mut self.content.bytes);
+        self.has_more = self.limit.read_block(&mut self.stream, bytes)?;
+        let count = |end| bytes[start..].iter().map(|byte| u32::from(*byte == end)).sum::<u32>();
+        let line_ends = Some(count(b'\n')).filter(|count| *count > 0).unwrap_or_else(|| count(b'\r'));
+        self.lines += u64::from(line_ends);
+        let is_json = || matches!(bytes.iter().find(|byte| byte.is_ascii_graphic()), Some(b'[' | b'{'));
+        if line_ends > 0 {
+            self.last_line_start = bytes.len();
+        } else if bytes.len() - self.last_line_start > MAX_LINE_BYTES && !is_json() {
+            let (line, most) = (self.lines + 1, MAX_LINE_BYTES >> 20);
+            let problem =
+                format!("line {line} exceeds the limit of {most} MiB; check that each key has a line of its own");
+            return Err(io::Error::new(ErrorKind::QuotaExceeded, problem));
+        }
+        self.limit.check(bytes.len() as u64 + self.lines * self.purpose.line_overhead())
     }
 }
 
-fn explain(source: &Source, is_compressed: bool, advice: &str, cause: io::Error) -> InputError {
+fn explain(source: &Source, is_compressed: bool, purpose: Purpose, cause: io::Error) -> InputError {
     match cause.kind() {
-        ErrorKind::FileTooLarge | ErrorKind::OutOfMemory => source.unreadable(io::Error::other(format!(
-            "{cause} (each line counts as {LINE_OVERHEAD_BYTES} bytes longer); {advice}"
-        ))),
-        _ if is_compressed && cause.raw_os_error().is_none() => {
+        ErrorKind::FileTooLarge | ErrorKind::OutOfMemory => {
+            let (overhead, advice) = (purpose.line_overhead(), purpose.advice());
+            source.unreadable(io::Error::other(format!(
+                "{cause} (each line counts as {overhead} bytes longer); {advice}"
+            )))
+        }
+        kind if is_compressed && kind != ErrorKind::QuotaExceeded && cause.raw_os_error().is_none() => {
             InputError::NotText { source_name: source.to_string(), cause: DecodeError::Gzip(cause), advice: "" }
         }
         _ => source.unreadable(cause),

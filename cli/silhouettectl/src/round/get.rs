@@ -5,10 +5,10 @@ mod entries;
 use clap::Args;
 use silhouette_client::{Mode, ValueLength, lists::Columns};
 
-pub(crate) use self::entries::{Entries, compare};
+pub(crate) use self::entries::{Entries, Found, compare};
 use crate::{
     failure::{Exit, Failure},
-    input::{KeysToFind, Layout, RoundFile, Source},
+    input::{EARLY_CHECK_BYTES, InputFile, KeysToFind, Layout, Source},
     session::Session,
     terminal::Bar,
     value_type::{Notation as _, ValueType, choose_type, type_flag},
@@ -87,16 +87,21 @@ impl Get {
     /// Looks up the keys in the round. A key that was not published is a valid result, not an error.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let reading = &self.reading;
-        let content = reading.read_file(session).await?;
-        // Mistakes are reported without waiting for a node.
-        self.keys_in(&content, reading.value_type.unwrap_or_default())?;
+        let file = reading.file(self.column.as_ref(), true);
+        let content = reading.read_file(session, file).await?;
+        let keys_in = |kind| file.map_or_else(|| Ok(KeysToFind::default()), |file| file.keys(&content, kind));
+        if content.len() <= EARLY_CHECK_BYTES {
+            // Only a round of JSON documents takes every dictionary.
+            keys_in(reading.value_type.unwrap_or(ValueType::Json))?;
+        }
         let client = session.reader()?;
         let shape = client.shape(self.id.as_str()).await?;
         let value_type = choose_type(reading.value_type, shape.value_type())?;
         let expected = reading.expected(value_type)?;
-        let listed = self.keys_in(&content, value_type)?;
+        let listed = keys_in(value_type)?;
+        drop(content);
         session.terminal.warn(&listed.warnings);
-        let keys = reading.keys_before(listed.keys);
+        let keys = reading.keys_before(&listed);
         let mut lookups = client.get_many(shape.uid(), keys.clone()).mode(reading.mode.into());
         if let Some(exactly) = reading.lookups {
             lookups = lookups.exactly(exactly);
@@ -107,41 +112,40 @@ impl Get {
         session.terminal.warn(&client.take_warnings());
         let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
         // The values are shown in any case, so that users can see an unexpected one.
-        session.show(&Entries::new(keys, values, value_type, has_no_values(shape.value_length()))?)?;
+        let found = keys.zip(values.iter().map(Option::as_deref));
+        session.show(&Entries::new(found, value_type, has_no_values(shape.value_length()))?)?;
         compared.map(|()| Exit::Done)
-    }
-
-    /// Finds the keys in the content of `--from`.
-    fn keys_in(&self, content: &[u8], value_type: ValueType) -> Result<KeysToFind, Failure> {
-        let Some(source) = &self.reading.from else { return Ok(KeysToFind::default()) };
-        Ok(RoundFile { source, layout: self.reading.layout, columns: self.column.as_ref() }
-            .keys(content, value_type)?)
     }
 }
 
 impl Reading {
-    /// Checks the flags, and returns the content of `--from`.
-    pub(crate) async fn read_file(&self, session: &Session) -> Result<Vec<u8>, Failure> {
+    /// The file of `--from`.
+    pub(crate) fn file<'a>(&'a self, columns: Option<&'a Columns>, is_for_round: bool) -> Option<InputFile<'a>> {
+        self.from.as_ref().map(|source| InputFile { source, layout: self.layout, columns, is_for_round })
+    }
+
+    /// Checks the flags, and returns the content of the file.
+    pub(crate) async fn read_file(&self, session: &Session, file: Option<InputFile<'_>>) -> Result<Vec<u8>, Failure> {
         session.refuse_names("looked-up keys have no names")?;
-        if let Some(contradiction) = self.layout.contradiction(self.from.as_ref()) {
+        if let Some(contradiction) = self.layout.contradiction(self.from.as_ref().and_then(Source::format)) {
             return Err(Failure::Usage(contradiction.to_owned()));
         }
         self.expected(self.value_type.unwrap_or_default())?;
-        Ok(match &self.from {
-            Some(source) => source.read(self.layout).await?,
+        Ok(match file {
+            Some(file) => file.read_keys().await?,
             None => Vec::new(),
         })
     }
 
     /// The value of `--expect`.
     pub(crate) fn expected(&self, value_type: ValueType) -> Result<Option<Vec<u8>>, Failure> {
-        let expected = self.expect.as_ref().map(|text| value_type.parse(text.as_bytes())).transpose();
+        let expected = self.expect.as_ref().map(|text| value_type.parse(text.as_bytes()).map(Vec::from)).transpose();
         expected.map_err(|error| Failure::Usage(format!("--expect: {error}; see --value-type")))
     }
 
     /// The keys on the command line, followed by those of `--from`.
-    pub(crate) fn keys_before(&self, listed: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
-        self.keys.iter().map(|key| key.as_bytes().to_vec()).chain(listed).collect()
+    pub(crate) fn keys_before<'a>(&'a self, listed: &'a KeysToFind) -> impl Iterator<Item = &'a [u8]> + Clone {
+        self.keys.iter().map(String::as_bytes).chain(listed.keys.keys())
     }
 }
 

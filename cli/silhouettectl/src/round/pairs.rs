@@ -1,16 +1,14 @@
 //! `silhouettectl round pairs`: prints all pairs of a plain round, in a form that `round publish` reads.
 
 use clap::Args;
-use serde::Serialize;
 use silhouette_text::printable_json;
 
-use super::get::Entries;
+use super::get::{Entries, Found};
 use crate::{
     failure::{Exit, Failure},
-    output::Text,
     session::Session,
     terminal::{self, Bar},
-    value_type::{Notation as _, ValueError, ValueType, choose_type, type_flag},
+    value_type::{ValueType, choose_type, type_flag},
 };
 
 /// The command's arguments.
@@ -45,37 +43,34 @@ impl Pairs {
         drop(bar);
         session.terminal.warn(&client.take_warnings());
         let kind = choose_type(self.value_type, pairs.value_type())?;
+        let entries = Entries::new(pairs.iter().map(|(key, value)| (key, Some(value))), kind, false)?;
         if session.globals.output.is_document() {
-            let (keys, values) = pairs.iter().map(|(key, value)| (key.to_vec(), Some(value.to_vec()))).unzip();
-            session.show(&Entries::new(keys, values, kind, false)?)?;
+            session.show(&entries)?;
         } else {
-            let to_line =
-                |(position, (key, value))| line(key, value, kind).map_err(|error| Failure::Value { position, error });
-            terminal::print(&(1..).zip(pairs.iter()).map(to_line).collect::<Result<String, _>>()?)?;
+            terminal::print(&json_lines(&entries))?;
         }
         Ok(Exit::Done)
     }
 }
 
-/// A pair as a line of JSON.
-fn line(key: &[u8], value: &[u8], kind: ValueType) -> Result<String, ValueError> {
-    let value = json(&kind.show(value.to_vec())?);
-    Ok(printable_json(&format!("{{\"key\":{},\"value\":{value}}}", json(&Text::from(key.to_vec())))) + "\n")
-}
-
-fn json(shown: &impl Serialize) -> String {
-    serde_json::to_string(shown).expect("text and numbers can be written as JSON")
+fn json_lines<'a>(entries: &Entries<'a, impl Iterator<Item = Found<'a>> + Clone>) -> String {
+    let mut lines = Vec::new();
+    for entry in entries.iter() {
+        serde_json::to_writer(&mut lines, &entry).expect("text and numbers can be written as JSON");
+        lines.push(b'\n');
+    }
+    printable_json(String::from_utf8(lines).expect("JSON is text"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::input::{Layout, RoundFile, Source};
+    use crate::input::{Content, InputFile, Layout, Source};
 
     #[test]
     fn a_line_is_published_as_the_same_pair() {
-        let layout = Layout { format: None, header: false };
-        let file = RoundFile { source: &Source::StandardInput, layout, columns: None };
+        let file =
+            InputFile { source: &Source::StandardInput, layout: Layout::default(), columns: None, is_for_round: true };
         for (kind, value) in [
             (ValueType::Text, &b"two\tlines\n\"quoted\" \xc2\x9b"[..]),
             (ValueType::Text, b"\xff\x00"),
@@ -88,9 +83,10 @@ mod tests {
             (ValueType::Json, br#"{"b": 1.10, "a": 123456789012345678901234567890}"#),
         ] {
             for key in [&b"key"[..], b"# a,b\tc\n", b"\xfe"] {
-                let line = line(key, value, kind).expect("the value has this type");
-                let read = file.publication(line.as_bytes(), kind).expect(&line);
-                assert_eq!(read.pairs, [(key.to_vec(), value.to_vec())], "{line}");
+                let entries = Entries::new([(key, Some(value))].into_iter(), kind, false);
+                let line = json_lines(&entries.expect("the value has this type"));
+                let read = file.publication(&Content::from(line.as_bytes()), kind, false).expect(&line);
+                assert_eq!(read.pairs.iter().collect::<Vec<_>>(), [(key, value)], "{line}");
             }
         }
     }

@@ -4,15 +4,20 @@ use clap::Args;
 use serde::Serialize;
 use silhouette_client::{Client, Error, Phase, Reason, Round, ValueLength, Workers, lists::Columns};
 
-use super::view::{accepted_length, name, value_length};
+use super::{
+    get::has_no_values,
+    view::{accepted_length, name, value_length},
+};
 use crate::{
     failure::{Exit, Failure},
-    input::{Capacity, Destination, Layout, Publication, RoundFile, Source},
+    input::{Capacity, EARLY_CHECK_BYTES, InputFile, Layout, Publication, Source},
     output::DryRun,
     session::Session,
     terminal::Bar,
     value_type::{ValueType, choose_type, type_flag},
 };
+
+const CUT_OFF: &str = "the last line has no line end, and may have been cut off; if it is complete, add a line end";
 
 /// The command's arguments.
 #[derive(Debug, Args)]
@@ -23,10 +28,9 @@ Examples:
   printf 'vertex-17\\t3\\nvertex-18\\t2\\n' |
     silhouettectl round publish levels-1 --worker w0 --from -
   silhouettectl round publish levels-1 --worker w1 --from /dev/null
-  silhouettectl round publish levels-1 --worker w2 --from levels.csv \\
-    --value-type f64
+  silhouettectl round publish levels-1 --worker w2 --from levels.csv --header
   silhouettectl round publish levels-1 --worker w3 --from levels.json \\
-    --column vertex,level --value-type f64
+    --column vertex,level
   silhouettectl round publish levels-1 --worker w4 --from - \\
     --pairs 250 <levels.tsv")]
 pub(crate) struct Publish {
@@ -43,7 +47,7 @@ pub(crate) struct Publish {
     /// Columns of a table, or fields of JSON records, that have the keys and the values: by name, or by number from 1
     #[arg(long, value_name = "KEY[,VALUE]")]
     column: Option<Columns>,
-    /// Type of the values: how their text is converted to bytes [default: the round's type, or else text]
+    /// Type of the values: how their text is converted to bytes. Numbers need a round that records their type [default: the round's type, or else text]
     #[arg(long, value_name = "TYPE", value_parser = type_flag())]
     value_type: Option<ValueType>,
     #[command(flatten)]
@@ -55,8 +59,7 @@ pub(crate) struct Publish {
 pub(crate) struct PairFormat {
     #[command(flatten)]
     pub(crate) layout: Layout,
-    /// Expected number of pairs, to detect truncated input: nothing is published if the number differs, or if the last
-    /// line of standard input has no line end
+    /// Expected number of pairs, to detect truncated input: nothing is published if the number differs
     #[arg(long, value_name = "N")]
     pub(crate) pairs: Option<usize>,
 }
@@ -64,7 +67,7 @@ pub(crate) struct PairFormat {
 impl PairFormat {
     /// Fails if the flags contradict each other, or the name of the file.
     pub(crate) fn check_flags(&self, from: &Source) -> Result<(), Failure> {
-        self.layout.contradiction(Some(from)).map_or(Ok(()), |why| Err(Failure::Usage(why.to_owned())))
+        self.layout.contradiction(from.format()).map_or(Ok(()), |why| Err(Failure::Usage(why.to_owned())))
     }
 
     /// Fails if `--pairs` shows that the input may be truncated.
@@ -90,38 +93,32 @@ struct PublicationDocument {
 impl Publish {
     /// Publishes the pairs. An upload that an election interrupts is resumed, not restarted.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let (from, layout) = (&self.from, self.format.layout);
-        let file = RoundFile { source: from, layout, columns: self.column.as_ref() };
-        self.format.check_flags(from)?;
-        let content = from.read_pairs(None, layout, Destination::Round(file), self.capacity(session)).await?;
-        // Mistakes are reported without waiting for a node, unless the round's type may make them valid.
-        let assumed = self.value_type.unwrap_or_default();
-        let attempt = match file.publication_or_keys(&content, assumed) {
-            Err(error) if self.value_type.is_some() || !error.is_about_a_value() => return Err(error.into()),
-            attempt => attempt,
+        let file = InputFile {
+            source: &self.from,
+            layout: self.format.layout,
+            columns: self.column.as_ref(),
+            is_for_round: true,
         };
+        self.format.check_flags(&self.from)?;
+        let content = file.read_pairs(None, self.capacity(session)).await?;
+        // The round's type may still make the values valid.
+        if content.bytes.len() <= EARLY_CHECK_BYTES
+            && let Err(error) = file.publication(&content, self.value_type.unwrap_or_default(), true)
+            && (self.value_type.is_some() || !error.is_about_a_value())
+        {
+            return Err(error.into());
+        }
         let client = session.client()?;
         let round = client.get_round(self.id.as_str()).await?;
         let value_type = choose_type(self.value_type, round.spec.value_type)?;
-        let takes_bare_keys = matches!(round.spec.value_length, ValueLength::Exactly(0) | ValueLength::UpTo(0));
-        let has_bare_keys = attempt.as_ref().is_ok_and(|publication| publication.has_bare_keys);
-        if has_bare_keys && !takes_bare_keys && self.column.is_some() {
-            return Err(Failure::Usage(format!(
-                "round {} has values; select them too, with --column KEY,VALUE",
-                round.id
-            )));
-        }
-        let is_read_right = if has_bare_keys { takes_bare_keys } else { value_type == assumed };
-        let mut publication = if is_read_right {
-            attempt?
-        } else {
-            drop(attempt);
-            file.publication(&content, value_type)?
-        };
+        let publication = file.publication(&content, value_type, has_no_values(round.spec.value_length))?;
         drop(content);
+        self.format.check_complete(&self.from, &publication)?;
+        if let Some(doubt) = self.doubt(&round, value_type, &publication) {
+            return Err(Failure::Usage(doubt));
+        }
         session.terminal.warn(&publication.warnings);
         session.terminal.report_step(publication.summary());
-        self.format.check_complete(from, &publication)?;
         let done = self.seems_to_have_published(&round);
         if self.dry.dry_run {
             let key_limit = key_limit(&client).await;
@@ -132,18 +129,40 @@ impl Publish {
         if let Some(why) = invalid_pairs(&round, &publication).filter(|_| !is_compared) {
             return Err(Failure::InvalidPairs(why));
         }
-        let key_lengths: Vec<_> = publication.pairs.iter().map(|(key, _)| key.len()).collect();
         let bar = Bar::of_bytes(session.terminal, "publishing");
-        let publish = client.publish(round.uid, self.worker.as_str(), std::mem::take(&mut publication.pairs));
+        let publish = client.publish(round.uid, self.worker.as_str(), publication.pairs.iter());
         let published = publish.on_progress(|progress| bar.advance(progress)).await;
         drop(bar);
         // The server names a pair by its place in a chunk; users need the line in their file.
         let published = published.map_err(|error| {
-            let invalid_pairs = refused_key_limit(&error).and_then(|limit| long_key(&publication, &key_lengths, limit));
+            let invalid_pairs = refused_key_limit(&error).and_then(|limit| long_key(&publication, limit));
             invalid_pairs.map_or(Failure::Call(error), Failure::InvalidPairs)
         })?;
         let document = self.document(&round, published.pairs, published.already);
         session.show_change(name(&round), &self.happened(), !published.already, document)
+    }
+
+    /// Why these may not be the pairs that were meant, and how to insist. A publication cannot be corrected.
+    fn doubt(&self, round: &Round, value_type: ValueType, publication: &Publication) -> Option<String> {
+        let (from, id) = (&self.from, &round.id);
+        if publication.is_empty_pipe && self.format.pairs.is_none() {
+            Some(format!(
+                "{from} is empty, so the program that writes it may have failed, or kubectl exec lacks -i; to publish no pairs, give \
+                 --pairs 0 or --from /dev/null"
+            ))
+        } else if publication.may_be_cut_off {
+            Some(format!("{from}: {CUT_OFF}"))
+        } else if publication.has_bare_keys && !has_no_values(round.spec.value_length) {
+            Some(format!("round {id} has values, but only keys are read; select both, with --column KEY,VALUE"))
+        } else if value_type.is_number() && round.spec.value_type.is_none() && !publication.pairs.is_empty() {
+            Some(format!(
+                "round {id} records no type of values, so these numbers could be read as another type; start the round with \
+                 --value-type {}",
+                value_type.name()
+            ))
+        } else {
+            publication.suspected_header.clone()
+        }
     }
 
     async fn capacity(&self, session: &Session) -> Result<Capacity, Failure> {
@@ -163,8 +182,7 @@ impl Publish {
         done: bool,
         key_limit: Option<usize>,
     ) -> Result<Exit, Failure> {
-        let key_lengths: Vec<_> = publication.pairs.iter().map(|(key, _)| key.len()).collect();
-        let key_problem = || long_key(publication, &key_lengths, key_limit?);
+        let key_problem = || long_key(publication, key_limit?);
         let obstacle = self.obstacle(round).or_else(|| invalid_pairs(round, publication)).or_else(key_problem);
         if let Some(why) = obstacle.filter(|_| !done) {
             return Err(Failure::WouldBeRefused(why));
@@ -219,8 +237,7 @@ fn incomplete(publication: &Publication, expected: usize) -> Option<String> {
             "found {found} instead of the {expected} given by --pairs; the input may have been cut off"
         ));
     }
-    let sentence = "the last line has no line end, and may have been cut off; add a line end, or omit --pairs";
-    publication.may_be_cut_off.then(|| sentence.to_owned())
+    publication.may_be_cut_off.then(|| CUT_OFF.to_owned())
 }
 
 /// Why the round would refuse these pairs: the first value of a wrong length, or too many pairs.
@@ -231,7 +248,7 @@ fn invalid_pairs(round: &Round, publication: &Publication) -> Option<String> {
         ValueLength::Exactly(length) => value.len() == length as usize,
     };
     if let Some(index) = publication.pairs.iter().position(|(_, value)| !fits(value)) {
-        let (place, found) = (publication.place(index), publication.pairs[index].1.len());
+        let (place, found) = (publication.place(index), publication.pairs.get(index).1.len());
         let (pair, length) = (index + 1, value_length(accepted));
         let advice = if matches!(accepted, ValueLength::UpTo(_)) {
             "; longer values need a round with --max-value-bytes"
@@ -245,9 +262,9 @@ fn invalid_pairs(round: &Round, publication: &Publication) -> Option<String> {
 }
 
 /// The first key that is longer than the cluster accepts.
-fn long_key(publication: &Publication, lengths: &[usize], limit: usize) -> Option<String> {
-    let index = lengths.iter().position(|length| *length > limit)?;
-    let (place, found) = (publication.place(index), lengths[index]);
+fn long_key(publication: &Publication, limit: usize) -> Option<String> {
+    let index = publication.pairs.keys().position(|key| key.len() > limit)?;
+    let (place, found) = (publication.place(index), publication.pairs.get(index).0.len());
     Some(format!("{place}: the key of pair {} has {found}B, but the cluster accepts <={limit}B", index + 1))
 }
 

@@ -38,9 +38,7 @@ impl Wait {
         let ready = wait.await;
         drop(bar);
         let round = ready?;
-        if round.workers_published < round.workers_expected {
-            terminal.report_step(format_args!("{} was sealed early, with {}", round.id, round.describe_contributors()));
-        }
+        terminal.warn(round.describe_early_sealing().as_slice());
         session.show_unless_quiet(&Change::new(name(&round), "ready", RoundDocument::from(&round)))?;
         Ok(Exit::Done)
     }

@@ -1,21 +1,19 @@
 //! `silhouettectl series check`: gives each key its own verdict from a signed list.
 
+use std::collections::HashMap;
+
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{
-    Series,
-    lists::{Columns, KeyKind},
-};
+use silhouette_client::{Series, lists::Columns};
 
 use super::{get::verification, parse_public_key};
 use crate::{
     failure::{Exit, Failure},
-    input::{Layout, Source},
+    input::{InputFile, Layout, Source},
     output::{Table, Text, View, or_none},
     round::get::ReadMode,
     session::Session,
     terminal::Bar,
-    value_type::ValueType,
     verdicts::{Answer, KeyResult},
 };
 
@@ -69,12 +67,14 @@ struct Item {
     line: Option<usize>,
     /// The error says why the line cannot be read.
     key: Result<Vec<u8>, String>,
+    /// Why the key may not be whole, so that it cannot be called unlisted.
+    doubt: Option<String>,
 }
 
 /// An [`Item`] with its verdict.
 #[derive(Serialize)]
 struct Row {
-    key: Option<Text>,
+    key: Option<Text<'static>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     line: Option<usize>,
     #[serde(flatten)]
@@ -87,7 +87,8 @@ impl Check {
         let public_keys: Vec<_> = self.public_keys.iter().map(|key| parse_public_key(key)).collect::<Result<_, _>>()?;
         let client = session.reader()?;
         let series = client.series(&self.name).verified_by(public_keys)?.mode(self.mode.into());
-        let mut items: Vec<_> = self.keys.iter().map(|key| Item { line: None, key: Ok(key.clone().into()) }).collect();
+        let mut items: Vec<_> =
+            self.keys.iter().map(|key| Item { line: None, key: Ok(key.clone().into()), doubt: None }).collect();
         if let Some(source) = &self.from {
             items.extend(self.read_file(session, source, &series).await?);
         }
@@ -114,27 +115,22 @@ impl Check {
     }
 
     async fn read_file(&self, session: &Session, source: &Source, series: &Series) -> Result<Vec<Item>, Failure> {
-        if let Some(contradiction) = self.layout.contradiction(Some(source)) {
+        if let Some(contradiction) = self.layout.contradiction(source.format()) {
             return Err(Failure::Usage(contradiction.to_owned()));
         }
-        let content = source.read(self.layout).await?;
-        // How lines are divided depends on the list's kind.
-        let kind = series.newest().await?.hashed.map(|list| list.key_kind);
-        let found = source.keys_for_series(&content, self.layout, self.column.as_ref(), ValueType::Text, kind)?;
-        match found.wrong_column {
-            // Keys of text may well look like a table.
-            Some(advice) if kind == Some(KeyKind::Text) => session.terminal.warn(&[advice]),
-            // A script would not see a warning, and would take the file for unlisted.
-            Some(advice) => return Err(Failure::Usage(advice)),
-            None => {}
-        }
+        let file = InputFile { source, layout: self.layout, columns: self.column.as_ref(), is_for_round: false };
+        let content = file.read_keys().await?;
+        // What a whole key is depends on the list's kind.
+        let found = file.keys_for_series(&content, series.newest().await?.hashed.map(|list| list.key_kind))?;
         session.terminal.warn(&found.warnings);
         if found.keys.is_empty() {
             session.terminal.warn(&[format!("{source} has no keys")]);
         }
-        let keys = found.lines.into_iter().zip(found.keys.into_iter().map(Ok));
+        let keys = found.keys.numbered_keys().map(|(line, key)| (line, Ok(key.to_vec())));
         let bad_lines = found.bad_lines.into_iter().map(|(line, error)| (line, Err(error.to_string())));
-        let mut items: Vec<_> = keys.chain(bad_lines).map(|(line, key)| Item { line: Some(line), key }).collect();
+        let doubts: HashMap<_, _> = found.doubtful_lines.into_iter().collect();
+        let item = |(line, key)| Item { line: Some(line), key, doubt: doubts.get(&line).map(ToString::to_string) };
+        let mut items: Vec<_> = keys.chain(bad_lines).map(item).collect();
         items.sort_by_key(|item| item.line);
         Ok(items)
     }
@@ -142,8 +138,12 @@ impl Check {
 
 impl Item {
     fn with(self, result: KeyResult) -> Row {
+        let result = match (result, self.doubt) {
+            (KeyResult::Unlisted, Some(problem)) => KeyResult::Invalid { problem },
+            (result, _) => result,
+        };
         match self.key {
-            Ok(key) => Row { key: Some(key.into()), line: self.line, result },
+            Ok(key) => Row { key: Some(Text::new(key)), line: self.line, result },
             Err(problem) => Row { key: None, line: self.line, result: KeyResult::Invalid { problem } },
         }
     }
@@ -166,13 +166,13 @@ impl View for Answer<Row> {
         for Row { key, result, .. } in &self.results {
             let (verdict, detail) = match result {
                 KeyResult::Listed { matched, value } => {
-                    let value = value.as_ref().map(|value| format!(", with the value {}", value.printable()));
-                    ("listed", format!("matches {}{}", matched.printable(), value.unwrap_or_default()))
+                    let value = value.as_ref().map(|value| format!(", with the value {value}"));
+                    ("listed", format!("matches {matched}{}", value.unwrap_or_default()))
                 }
                 KeyResult::Unlisted => ("unlisted", String::new()),
                 KeyResult::Invalid { problem } => ("invalid", problem.clone()),
             };
-            table.row([verdict.to_owned(), or_none(key.as_ref().map(Text::printable))], None, detail);
+            table.row([verdict.to_owned(), or_none(key.as_ref())], None, detail);
         }
         table.render()
     }

@@ -1,5 +1,7 @@
 //! `silhouettectl series get`: looks up keys in the newest list of a series.
 
+use std::collections::HashMap;
+
 use clap::Args;
 use silhouette_client::{
     Edition, Error, Reason,
@@ -16,7 +18,7 @@ use crate::{
     },
     session::Session,
     terminal::Bar,
-    value_type::{ValueType, choose_type},
+    value_type::choose_type,
 };
 
 /// The command's arguments.
@@ -55,7 +57,8 @@ impl Get {
     pub(super) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let public_keys: Vec<_> = self.public_keys.iter().map(|key| parse_public_key(key)).collect::<Result<_, _>>()?;
         let reading = &self.reading;
-        let content = reading.read_file(session).await?;
+        let file = reading.file(self.column.as_ref(), false);
+        let content = reading.read_file(session, file).await?;
         if public_keys.is_empty() {
             warn_of_ignored_public_key(session, "pass --public-key to verify the list");
         }
@@ -68,9 +71,15 @@ impl Get {
         let value_type = choose_type(reading.value_type, newest.value_type())?;
         let key_kind = newest.hashed.as_ref().map(|list| list.key_kind);
         let expected = reading.expected(value_type)?;
-        let listed = self.keys_in(&content, value_type, key_kind)?;
+        // The file of a list without values has no second column to ignore.
+        let file_kind = key_kind.or(has_no_values(newest.shape.value_length()).then_some(KeyKind::Text));
+        let mut listed = file.map(|file| file.keys_for_series(&content, file_kind)).transpose()?.unwrap_or_default();
+        if let Some((_, error)) = listed.bad_lines.drain(..).next() {
+            return Err(error.into());
+        }
+        let mut doubtful_lines: HashMap<_, _> = listed.doubtful_lines.drain(..).collect();
         session.terminal.warn(&listed.warnings);
-        let keys = reading.keys_before(listed.keys);
+        let keys = reading.keys_before(&listed);
         let mut lookups = series.get_many(keys.clone()).mode(reading.mode.into());
         if let Some(exactly) = reading.lookups {
             lookups = lookups.exactly(exactly);
@@ -78,15 +87,23 @@ impl Get {
         let bar = Bar::of_bytes(session.terminal, "looking up");
         let found = lookups.on_progress(|progress| bar.advance(progress)).await;
         drop(bar);
-        let found = found.map_err(|error| self.locate_invalid_key(error, key_kind, &keys, &listed.lines))?;
+        let found = found.map_err(|error| self.locate_invalid_key(error, key_kind, &listed))?;
         session.terminal.warn(&client.take_warnings());
         let (edition, values) = (found.edition, found.answers.into_values());
+        let absent = listed
+            .keys
+            .numbered_keys()
+            .zip(&values[values.len() - listed.keys.len()..])
+            .filter(|(_, value)| value.is_none());
+        if let Some(error) = absent.map(|((line, _), _)| line).find_map(|line| doubtful_lines.remove(&line)) {
+            return Err(error.into());
+        }
         let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
         // The series may have got a list of another type meanwhile.
         let value_type = choose_type(reading.value_type, edition.value_type())?;
         let is_set = edition.hashed.is_some() || has_no_values(edition.shape.value_length());
-        let mut entries = Entries::new(keys, values, value_type, is_set)?;
-        entries.add_edition(&edition, found.matched);
+        let entries = Entries::new(keys.zip(values.iter().map(Option::as_deref)), value_type, is_set)?;
+        let entries = entries.of_edition(&edition, &found.matched);
         session.terminal.warn(edition.warning().as_slice());
         if let Some(verification) = verification(&edition) {
             session.terminal.report_step(verification);
@@ -95,24 +112,14 @@ impl Get {
         compared.map(|()| Exit::Done)
     }
 
-    /// Finds the keys in the content of `--from`.
-    fn keys_in(&self, content: &[u8], value_type: ValueType, kind: Option<KeyKind>) -> Result<KeysToFind, Failure> {
-        let Some(source) = &self.reading.from else { return Ok(KeysToFind::default()) };
-        let mut found = source.keys_for_series(content, self.reading.layout, self.column.as_ref(), value_type, kind)?;
-        if let Some((_, error)) = found.bad_lines.drain(..).next() {
-            return Err(error.into());
-        }
-        found.warnings.extend(found.wrong_column.take());
-        Ok(found)
-    }
-
-    /// If the error is about an invalid key, names the place of that key, but never the key. `lines` are those of `--from`.
-    fn locate_invalid_key(&self, error: Error, kind: Option<KeyKind>, keys: &[Vec<u8>], lines: &[usize]) -> Failure {
+    /// If the error is about an invalid key, names the place of that key, but never the key.
+    fn locate_invalid_key(&self, error: Error, kind: Option<KeyKind>, listed: &KeysToFind) -> Failure {
+        let keys: Vec<_> = self.reading.keys_before(listed).collect();
         let kind = kind.filter(|_| error.known_reason() == Some(Reason::InvalidKey));
         let invalid = keys.iter().enumerate().find_map(|(index, key)| Some((index, kind?.normal_form(key).err()?)));
         let Some((index, cause)) = invalid else { return error.into() };
-        let place = match (&self.reading.from, index.checked_sub(keys.len() - lines.len())) {
-            (Some(source), Some(listed)) => format!("the key in line {} of {source}", lines[listed]),
+        let place = match (&self.reading.from, index.checked_sub(keys.len() - listed.keys.len())) {
+            (Some(source), Some(index)) => format!("the key in line {} of {source}", listed.keys.line(index)),
             _ => format!("key {}", index + 1),
         };
         Failure::InvalidKey { place, cause }

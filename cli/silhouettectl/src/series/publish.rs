@@ -24,7 +24,7 @@ use self::{
 use super::{ChangeDocument, ids, object};
 use crate::{
     failure::{Exit, Failure},
-    input::{Body, Capacity, Destination, Download, InputError, Secrets, Source},
+    input::{Body, Capacity, Download, InputError, InputFile, Secrets, Source},
     output::DryRun,
     round::{hashed_list::HashedListDocument, publish::PairFormat, start::retention, view::SpecDocument},
     session::Session,
@@ -172,7 +172,8 @@ impl Publish {
         let several =
             || Failure::Usage("several sources need --keys, since only a hashed list can join them".to_owned());
         let source = self.sources.only_source().ok_or_else(several)?;
-        let (from, layout) = (&source.from, self.format.layout);
+        let from = &source.from;
+        let file = InputFile { source: from, layout: self.format.layout, columns: None, is_for_round: false };
         self.format.check_flags(from)?;
         let client = session.client()?;
         let series = client.series(&self.name);
@@ -186,8 +187,8 @@ impl Publish {
                 let (limits, value_type) = (client.round_limits().await?, self.value_type.unwrap_or_default());
                 Ok(Capacity { limits, max_pairs: None, value_type })
             };
-            let content = from.read_pairs(downloaded, layout, Destination::Series, capacity).await?;
-            let publication = from.unhashed_list(&content, layout, self.value_type);
+            let content = file.read_pairs(downloaded, capacity).await?;
+            let publication = file.unhashed_list(&content, self.value_type);
             // The advice to use --keys may quote the first line of a table.
             let publication = publication.map_err(|error| Failure::Usage(secrets.hide(&error.to_string())))?;
             session
@@ -209,7 +210,9 @@ impl Publish {
         let pairs = publication.pairs.len() as u64;
 
         let value_type = self.value_type.unwrap_or_default();
-        let mut publish = series.publish(publication.pairs).allow_empty().already_judged().value_type(value_type);
+        let mut publish =
+            series.publish(publication.pairs.iter()).allow_empty().already_judged().value_type(value_type);
+        drop(publication);
         publish = publish.retention(self.retention).baseline(baseline);
         if is_downloaded {
             publish = publish.downloaded();

@@ -42,6 +42,14 @@ pub enum EdgeListError {
     /// A quoted field does not end.
     #[error("line {0} opens a quote that is never closed")]
     OpenQuote(usize),
+    /// A line has more fields than fit into memory.
+    #[error("line {line} exceeds the limit of {limit} fields, which follows from the memory; write one edge per line")]
+    TooWide {
+        /// The line.
+        line: usize,
+        /// The most fields.
+        limit: usize,
+    },
     /// It is not clear which columns have the ends of an edge.
     #[error("cannot tell which two of {0} are the ends of an edge; choose them with --columns (columns= in Python)")]
     UnknownColumns(String),

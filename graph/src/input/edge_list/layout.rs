@@ -5,6 +5,7 @@ use std::{
     collections::{HashMap, HashSet},
 };
 
+use silhouette_table::RowError;
 use silhouette_text::lines;
 
 use super::{
@@ -76,8 +77,10 @@ impl Shape {
 
 /// Reads the graph of a table.
 pub(super) fn read(table: &Table<'_>, hints: Hints<'_>) -> Read {
-    if let Some(line) = table.open_quote() {
-        return Err(EdgeListError::OpenQuote(line));
+    match table.bad_row() {
+        Some((line, RowError::OpenQuote)) => return Err(EdgeListError::OpenQuote(line)),
+        Some((line, RowError::TooWide(limit))) => return Err(EdgeListError::TooWide { line, limit }),
+        None => {}
     }
     let body = body(table, hints)?;
     if let Some(read) = neighbours(&body) {

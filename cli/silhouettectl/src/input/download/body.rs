@@ -16,10 +16,7 @@ use silhouette_text::GZIP;
 use tokio::sync::mpsc;
 
 use super::error::{DownloadError, root_cause};
-use crate::{
-    input::problem::ends_cleanly,
-    terminal::{Bar, Terminal},
-};
+use crate::terminal::{Bar, Terminal};
 
 /// How many chunks may wait for a slow reader. Each usually has less than a megabyte.
 const WAITING_CHUNKS: usize = 16;
@@ -164,8 +161,9 @@ impl Body {
                 self.received += chunk.len() as u64;
                 self.bounds.check_size(self.received)?;
                 self.first_bytes.extend(chunk.iter().take(GZIP.len() - self.first_bytes.len()));
-                if !chunk.is_empty() {
-                    self.ends_cleanly = ends_cleanly(&chunk);
+                if let Some(last) = chunk.last() {
+                    // A line end, or the end of a quoted field or a JSON document.
+                    self.ends_cleanly = matches!(last, b'\n' | b'\r' | b'"' | b'}' | b']');
                 }
                 Ok(Some(chunk.into()))
             }

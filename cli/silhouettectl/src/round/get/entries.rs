@@ -1,78 +1,95 @@
 //! Renders the keys that were looked up, with their values.
 
-use serde::Serialize;
+use std::fmt::Display;
+
+use serde::{Serialize, Serializer};
 use silhouette_client::Edition;
 
 use crate::{
     failure::Failure,
-    output::{Table, Text, View, or_none},
+    output::{NONE, Table, Text, View},
     round::hashed_list::SignatureDocument,
-    value_type::{DisplayValue, Notation as _, ValueType},
+    value_type::{DisplayValue, Notation as _, ValueError, ValueType},
 };
+
+/// A key, and its value unless it is absent.
+pub(crate) type Found<'a> = (&'a [u8], Option<&'a [u8]>);
 
 /// A key and the value that was found.
 #[derive(Debug, Serialize)]
-struct Entry {
-    key: Text,
-    value: Option<DisplayValue>,
+pub(crate) struct Entry<'a> {
+    key: Text<'a>,
+    value: Option<DisplayValue<'a>>,
     /// The round that a series was read in.
     #[serde(rename = "roundId", skip_serializing_if = "Option::is_none")]
-    round_id: Option<String>,
+    round_id: Option<&'a str>,
     /// Whether no server could confirm that this round is the current list.
     #[serde(rename = "possiblyOld", skip_serializing_if = "std::ops::Not::not")]
     possibly_old: bool,
     #[serde(flatten)]
-    hashed: Option<HashedEntry>,
+    hashed: Option<HashedEntry<'a>>,
 }
 
 /// What only a hashed list says about a key.
 #[derive(Debug, Serialize)]
-struct HashedEntry {
+struct HashedEntry<'a> {
     /// The listed key or its listed parent, in normal form.
-    matched: Option<Text>,
+    matched: Option<Text<'a>>,
     /// Whether the signature was checked with one of the reader's public keys.
     verified: bool,
+    signature: Option<&'a SignatureDocument>,
+}
+
+/// All entries, in the order of the requested keys. Each is converted only while it is printed, since there may be millions.
+#[derive(Debug)]
+pub(crate) struct Entries<'a, I> {
+    found: I,
+    kind: ValueType,
+    /// Whether an empty value only says that its key is present: in a round without values, and in a hashed list.
+    is_set: bool,
+    edition: Option<&'a Edition>,
+    /// The entry of a hashed list that matched each key.
+    matched: &'a [Option<Vec<u8>>],
     signature: Option<SignatureDocument>,
 }
 
-/// All entries, in the order of the requested keys.
-#[derive(Debug, Serialize)]
-#[serde(transparent)]
-pub(crate) struct Entries {
-    entries: Vec<Entry>,
-    /// Whether an empty value only says that its key is present: in a round without values, and in a hashed list.
-    #[serde(skip)]
-    is_set: bool,
-}
-
-impl Entries {
+impl<'a, I: Iterator<Item = Found<'a>> + Clone> Entries<'a, I> {
     /// An error names the key by its position among the requested keys, never by its content.
-    pub(crate) fn new(
-        keys: Vec<Vec<u8>>,
-        values: Vec<Option<Vec<u8>>>,
-        kind: ValueType,
-        is_set: bool,
-    ) -> Result<Self, Failure> {
-        let entry = |(position, (key, value)): (usize, (Vec<u8>, Option<Vec<u8>>))| {
-            let show = |bytes: Vec<u8>| if is_set && bytes.is_empty() { ValueType::Text } else { kind }.show(bytes);
-            let value = value.map(show).transpose().map_err(|error| Failure::Value { position, error })?;
-            Ok(Entry { key: key.into(), value, round_id: None, possibly_old: false, hashed: None })
-        };
-        let entries = (1..).zip(keys.into_iter().zip(values)).map(entry).collect::<Result<_, Failure>>()?;
-        Ok(Self { entries, is_set })
+    pub(crate) fn new(found: I, kind: ValueType, is_set: bool) -> Result<Self, Failure> {
+        let entries = Self { found, kind, is_set, edition: None, matched: &[], signature: None };
+        // Any bytes can be shown as these types.
+        if !matches!(kind, ValueType::Text | ValueType::Bytes) {
+            for (position, (_, value)) in (1..).zip(entries.found.clone()) {
+                entries.show(value).map_err(|error| Failure::Value { position, error })?;
+            }
+        }
+        Ok(entries)
     }
 
     /// Adds the list of a series that the values come from and, if it is hashed, the entry that matched each key.
-    pub(crate) fn add_edition(&mut self, edition: &Edition, matched: Vec<Option<Vec<u8>>>) {
-        for entry in &mut self.entries {
-            (entry.round_id, entry.possibly_old) = (Some(edition.round_id.clone()), edition.possibly_old);
-        }
-        let Some(list) = &edition.hashed else { return };
-        let signature = list.signature.as_ref().map(SignatureDocument::from);
-        for (entry, matched) in self.entries.iter_mut().zip(matched) {
-            let matched = matched.map(Text::from);
-            entry.hashed = Some(HashedEntry { matched, verified: edition.verified, signature: signature.clone() });
-        }
+    pub(crate) fn of_edition(self, edition: &'a Edition, matched: &'a [Option<Vec<u8>>]) -> Self {
+        let signature = edition.hashed.as_ref().and_then(|list| list.signature.as_ref()).map(SignatureDocument::from);
+        Self { edition: Some(edition), matched, signature, ..self }
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Entry<'_>> {
+        self.found.clone().enumerate().map(|(index, (key, value))| Entry {
+            key: Text::new(key),
+            value: self.show(value).expect("all values have been checked"),
+            round_id: self.edition.map(|edition| edition.round_id.as_str()),
+            possibly_old: self.edition.is_some_and(|edition| edition.possibly_old),
+            hashed: self.edition.filter(|edition| edition.hashed.is_some()).map(|edition| HashedEntry {
+                matched: self.matched.get(index).and_then(Option::as_deref).map(Text::new),
+                verified: edition.verified,
+                signature: self.signature.as_ref(),
+            }),
+        })
+    }
+
+    fn show(&self, value: Option<&'a [u8]>) -> Result<Option<DisplayValue<'a>>, ValueError> {
+        value
+            .map(|bytes| if self.is_set && bytes.is_empty() { ValueType::Text } else { self.kind }.show(bytes))
+            .transpose()
     }
 }
 
@@ -84,20 +101,27 @@ pub(crate) fn compare(values: &[Option<Vec<u8>>], expected: &[u8]) -> Result<(),
     }
 }
 
-impl View for Entries {
+impl<'a, I: Iterator<Item = Found<'a>> + Clone> Serialize for Entries<'a, I> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.iter())
+    }
+}
+
+impl<'a, I: Iterator<Item = Found<'a>> + Clone> View for Entries<'a, I> {
     fn table(&self, _wide: bool) -> String {
-        let round = self.entries.iter().any(|entry| entry.round_id.is_some()).then_some("ROUND");
-        let matched = self.entries.iter().any(|entry| entry.hashed.is_some()).then_some("MATCH");
-        let mut table = Table::new(["KEY"], round.into_iter().chain(matched), "VALUE");
-        for entry in &self.entries {
-            let value = match entry.value.as_ref().map(DisplayValue::printable) {
-                Some(value) if self.is_set && value.is_empty() => "present".to_owned(),
-                // An empty value is shown as an empty cell, because it is not absent.
-                Some(value) => value,
-                None => or_none(None::<String>),
-            };
-            let matched = entry.hashed.as_ref().map(|hashed| or_none(hashed.matched.as_ref().map(Text::printable)));
-            table.row([entry.key.printable()], entry.round_id.clone().into_iter().chain(matched), value);
+        fn cell(content: Option<&impl Display>) -> &dyn Display {
+            content.map_or(&NONE, |content| content)
+        }
+        let matched = self.edition.and_then(|edition| edition.hashed.as_ref()).map(|_| "MATCH");
+        let mut table = Table::new(["KEY"], self.edition.map(|_| "ROUND").into_iter().chain(matched), "VALUE");
+        for Entry { key, value, round_id, hashed, .. } in self.iter() {
+            // An empty value is shown as an empty cell, because it is not absent.
+            let is_present =
+                self.is_set && matches!(&value, Some(DisplayValue::Text(Text::Utf8(text))) if text.is_empty());
+            let round = round_id.as_ref().map(|id| cell(Some(id)));
+            let matched = hashed.as_ref().map(|hashed| cell(hashed.matched.as_ref()));
+            let value = if is_present { &"present" } else { cell(value.as_ref()) };
+            table.row([cell(Some(&key))], round.into_iter().chain(matched), value);
         }
         table.render()
     }
@@ -107,7 +131,7 @@ impl View for Entries {
     }
 
     fn has_json_text(&self) -> bool {
-        self.entries.iter().filter_map(|entry| entry.value.as_ref()).any(DisplayValue::is_json)
+        self.kind == ValueType::Json
     }
 }
 
@@ -116,11 +140,10 @@ mod tests {
     use super::*;
     use crate::{failure::Exit, output::Format};
 
-    fn entries() -> Entries {
+    fn entries() -> impl View {
         let keys = [&b"vertex-17"[..], b"vertex-99", b"raw", b"\xff", b"tab\there", b"empty"];
         let values = [Some(&b"3.0"[..]), None, Some(b"\x80"), Some(b"x y"), Some(b"1\n2"), Some(b"")];
-        let values = values.map(|value| value.map(<[u8]>::to_vec)).into();
-        Entries::new(keys.map(<[u8]>::to_vec).into(), values, ValueType::Text, false).expect("all is text")
+        Entries::new(keys.into_iter().zip(values), ValueType::Text, false).expect("all is text")
     }
 
     #[test]
@@ -138,16 +161,14 @@ mod tests {
 
     #[test]
     fn numbers_are_shown_as_numbers_and_an_invalid_one_is_named_by_position() {
-        let keys = || vec![b"a".to_vec(), b"b".to_vec(), b"c".to_vec()];
-        let three = Some(3.0_f64.to_le_bytes().to_vec());
-        let entries =
-            Entries::new(keys(), vec![three.clone(), None, three.clone()], ValueType::F64, false).expect("numbers");
+        let (keys, three) = ([&b"a"[..], b"b", b"c"], &3.0_f64.to_le_bytes()[..]);
+        let numbers = |last| Entries::new(keys.into_iter().zip([Some(three), None, Some(last)]), ValueType::F64, false);
+        let entries = numbers(three).expect("numbers");
         let expected = serde_json::json!([
             { "key": "a", "value": 3.0 }, { "key": "b", "value": null }, { "key": "c", "value": 3.0 },
         ]);
         assert_eq!(serde_json::to_value(&entries).expect("serialises"), expected);
-        let failure =
-            Entries::new(keys(), vec![three, None, Some(vec![1])], ValueType::F64, false).expect_err("too short");
+        let failure = numbers(&[1]).expect_err("too short");
         let message = failure.sentence().expect("it says so");
         assert_eq!(message, "key 3: the value has 1 bytes, but f64 needs 8; see --value-type");
         assert_eq!(failure.exit(), Exit::Refused);
@@ -157,7 +178,7 @@ mod tests {
     fn a_json_value_keeps_its_digits_in_every_format() {
         let document = "[0.9999999999999999, 123456789012345678901234]";
         let entries =
-            Entries::new(vec![b"a".into()], vec![Some(document.into())], ValueType::Json, false).expect("JSON");
+            Entries::new([(&b"a"[..], Some(document.as_bytes()))].into_iter(), ValueType::Json, false).expect("JSON");
         for format in [Format::Table, Format::Json, Format::Yaml] {
             let rendered = format.render(&entries).expect("renders");
             assert!(rendered.contains(&format!(" {document}\n")), "{rendered}");

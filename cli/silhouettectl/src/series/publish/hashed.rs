@@ -143,6 +143,7 @@ impl Publish {
                 "the format is detected, and --column chooses the columns of a table",
             ),
             (layout.header, "--header", "select the column by its name instead, with --column NAME"),
+            (layout.no_header, "--no-header", "a valid key in the first row is published anyway"),
             (self.format.pairs.is_some(), "--pairs", "use --min-keys N to detect a file that was cut off"),
             (self.full_hint, "--full-hint", "hashed lists have the small hint, so leave it out"),
         ];

@@ -97,7 +97,7 @@ impl Publish {
             let has_leak = Cell::new(false);
             let parse_value = |text: &str| {
                 has_leak.update(|before| before || api_keys.occur_in(text.as_bytes()));
-                value_type.parse_field(text).map_err(|error| error.to_string())
+                value_type.parse_field(text).map(Vec::from).map_err(|error| error.to_string())
             };
             let read = compilation.read_file(MeteredReader(reader, &meter), columns.as_ref(), parse_value, on_progress);
             (read, has_leak.get())
@@ -108,7 +108,6 @@ impl Publish {
         }
         read.map_err(|error| match error {
             FileError::Unreadable(cause) => source.blame(from.unreadable(cause)),
-            FileError::NotText(cause) if cause.is_archive() => source.blame(from.archive(cause)),
             FileError::Spill(cause) => Failure::Spill(cause),
             error => {
                 let is_about_columns = matches!(error, FileError::NeedsColumn(_) | FileError::NoColumn { .. });

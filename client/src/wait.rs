@@ -117,7 +117,11 @@ impl<'a> Wait<'a> {
         };
         // If the round was sealed early, the caller needs to know whose pairs it has.
         let named = Box::pin(status.with_workers(&ready)).await;
-        Ok(named.unwrap_or(ready))
+        let ready = named.unwrap_or(ready);
+        if let Some(warning) = ready.describe_early_sealing() {
+            tracing::warn!("{warning}");
+        }
+        Ok(ready)
     }
 }
 

@@ -39,8 +39,8 @@ from silhouette_client.node import free_addresses
 
 def publish_alone(client: Client, id: str, pairs: Pairs, value_type: type[Value] | None = None) -> Round:
     """Publishes as the only worker of a new round, and waits until that is ready."""
-    round = client.start_round(id, RoundSpec(workers=1))
-    client.publish(round, "worker-0", pairs, value_type=value_type)
+    round = client.start_round(id, RoundSpec(workers=1, value_type=value_type))
+    client.publish(round, "worker-0", pairs)
     return client.wait(round)
 
 
@@ -59,7 +59,7 @@ def test_a_round_is_described_as_it_goes_on(client: Client) -> None:
     started = client.start_round("described", spec)
     assert client.start_round("described", spec).uid == started.uid
     assert (started.phase, started.spec, started.workers) == ("open", spec, ())
-    client.publish("described", "a", {"key": 1})
+    client.publish("described", "a", {"key": "1"})
     assert client.get_round(started).workers == ("a",)
     sealed = client.seal_round(started)
     assert sealed.phase in ("sealed", "ready")
@@ -82,31 +82,31 @@ def test_a_round_is_described_as_it_goes_on(client: Client) -> None:
     ],
 )
 def test_values_come_back_as_they_were(client: Client, name: str, values: list[Value]) -> None:
-    round = publish_alone(client, f"values/{name}", dict(enumerate(values)))
+    round = publish_alone(client, f"values/{name}", dict(enumerate(values)), type(values[0]))
     assert client.get_many(round, [0, 1, 2], type(values[0])) == [*values, None]
 
 
 def test_a_plain_round_is_read_like_any_other(client: Client) -> None:
-    round = client.start_round("plain", RoundSpec(workers=1, plain=True))
+    round = client.start_round("plain", RoundSpec(workers=1, value_type=int, plain=True))
     client.publish(round, "worker-0", {"a": 1, "b": 2})
     assert client.wait(round).spec.plain
     assert client.get_many(round, ["b", "absent"], int) == [2, None]
 
 
 def test_keys_are_the_same_in_every_form(client: Client) -> None:
-    round = publish_alone(client, "keys", {np.int32(7): 1, "größe": 2, b"\xff": 3})
+    round = publish_alone(client, "keys", {np.int32(7): 1, "größe": 2, b"\xff": 3}, int)
     assert client.get_many(round, [7, "7", b"7", np.uint8(7), "größe", b"\xff"], int) == [1, 1, 1, 1, 2, 3]
 
 
 def test_numbers_are_what_the_command_line_reads(client: Client, endpoint: str) -> None:
-    publish_alone(client, "numbers", {"third": 1 / 3})
+    publish_alone(client, "numbers", {"third": 1 / 3}, float)
     command = [PROGRAMS / "silhouettectl", "--endpoints", endpoint, "round", "get", "numbers", "third"]
     shown = subprocess.run([*command, "--value-type", "f64"], check=True, capture_output=True, text=True).stdout
     assert str(1 / 3) in shown
 
 
 def test_numbers_of_one_publication_have_one_type(client: Client) -> None:
-    client.start_round("mixed", RoundSpec(workers=1))
+    client.start_round("mixed", RoundSpec(workers=1, value_type=float))
     with pytest.raises(TypeError, match="value_type") as caught:
         client.publish("mixed", "worker-0", {"a": 1, "b": 0.5})
     assert caught.value.__notes__ == ["at position 1"]
@@ -125,7 +125,7 @@ def test_what_is_no_key_or_value_is_refused_before_anything_is_sent(client: Clie
 @pytest.mark.parametrize("dtype", ["int64", "uint64", "float64", "int16", "float32"])
 def test_arrays_go_in_and_out(client: Client, dtype: str) -> None:
     keys, values = np.arange(1000), np.linspace(0, 30_000, 1000).astype(dtype)
-    round = client.start_round(f"arrays/{dtype}", RoundSpec(workers=1, fixed_value_bytes=8))
+    round = client.start_round(f"arrays/{dtype}", RoundSpec(workers=1, value_type=np.dtype(dtype)))
     client.publish_array(round, "worker-0", keys, values)
     found = client.get_array(client.wait(round), np.array([[0, 999], [1000, 500]]), dtype)
     assert found.dtype == dtype
@@ -183,10 +183,46 @@ def test_a_round_that_records_its_type_gives_values_back_in_it(client: Client) -
         client.get(round, 1, str)
 
 
+def test_numbers_need_a_round_that_records_their_type(client: Client) -> None:
+    round = client.start_round("untyped-numbers", RoundSpec(workers=2))
+    for number in (3, 0.5):
+        with pytest.raises(ValueError, match="add value_type=int or value_type=float"):
+            client.publish(round, "a", {"key": number})
+        with pytest.raises(ValueError, match="add value_type=int or value_type=float"):
+            client.publish_array(round, "a", ["key"], [number])
+    assert client.get_round(round).workers == ()
+
+
+def test_rows_of_numbers_go_in_and_out(client: Client) -> None:
+    row = np.dtype((np.float32, 3))
+    round = client.start_round("rows", RoundSpec(workers=2, value_type=row))
+    rows = np.ma.array([[0.1, np.nan, 0], [1, 2, 3], [4, 5, 6]], np.float32, mask=[[0, 0, 0], [0, 1, 0], [0, 0, 0]])
+    with pytest.raises(ValueError, match="would change them"):
+        client.publish_array(round, "a", ["x"], [[0.1, 2, 3]])
+    with pytest.raises(ValueError, match=r"the round's rows \(3,\), but values \(1, 2\)"):
+        client.publish_array(round, "a", ["x"], [[1, 2]])
+    client.publish_array(round, "a", ["x", "y", "z"], rows)
+    client.publish_array(round, "b", [7], np.array([[7, 8, 9]], ">i8"))
+    found = client.get_array(client.wait(round), [["x", "y"], ["z", 7]])
+    assert (found.dtype, found.shape, found[0, 0].tobytes()) == (np.float32, (2, 2, 3), rows[0].tobytes())
+    assert found.reshape(4, 3)[1:].tolist() == [[None] * 3, [4, 5, 6], [7, 8, 9]]
+    assert client.get_array("rows", ["z"], row).tolist() == [[4, 5, 6]]
+    for name, dtype in [("rows", None), ("rows", np.dtype((np.float64, 3))), (round, np.dtype((np.int32, 3)))]:
+        with pytest.raises((TypeError, ValueError), match="rows"):
+            client.get_array(name, ["z"], dtype)
+
+
+def test_rows_are_not_published_as_single_numbers(client: Client) -> None:
+    round = client.start_round("not-rows", RoundSpec(workers=1, value_type=float))
+    with pytest.raises(ValueError, match="rows need a round for them"):
+        client.publish_array(round, "a", ["x"], np.ones((1, 2), np.float32))
+
+
 def test_other_rounds_do_not_guess_their_type(client: Client) -> None:
-    round = publish_alone(client, "untyped", {"a": 3})
-    with pytest.warns(UserWarning, match="look like integers"):
-        assert client.get_array(round, ["a"]).dtype == "float64"
+    round = publish_alone(client, "untyped", {"a": (3).to_bytes(8, "little")})
+    with pytest.raises(TypeError, match="dtype"):
+        client.get_array(round, ["a"])
+    assert client.get_array(round, ["a"], int).tolist() == [3]
     with pytest.raises(TypeError, match="value_type"):
         client.get(round, "a")
     with pytest.raises(TypeError, match="use get"):
@@ -199,7 +235,7 @@ def test_absent_keys_may_be_left_undefined(client: Client) -> None:
 
 
 def test_large_unsigned_numbers_survive(client: Client) -> None:
-    round = client.start_round("hashes", RoundSpec(workers=1))
+    round = client.start_round("hashes", RoundSpec(workers=1, value_type=np.uint64))
     client.publish_array(round, "worker-0", ["a"], np.array([2**64 - 1], dtype="uint64"))
     assert client.get_array(client.wait(round), ["a"], "uint64").tolist() == [2**64 - 1]
 
@@ -212,7 +248,7 @@ def test_lookups_of_nothing_find_nothing(client: Client) -> None:
 
 
 def test_a_refusal_says_why(client: Client) -> None:
-    round = client.start_round("conflict", RoundSpec(workers=2))
+    round = client.start_round("conflict", RoundSpec(workers=2, value_type=int))
     client.publish(round, "a", {"key": 1})
     with pytest.raises(RefusedError) as caught:
         client.publish(round, "b", {"key": 2})
@@ -248,7 +284,7 @@ def test_a_closed_client_says_so(client: Client) -> None:
 
 
 def test_threads_go_on_while_one_waits(client: Client) -> None:
-    round = client.start_round("threads", RoundSpec(workers=2))
+    round = client.start_round("threads", RoundSpec(workers=2, value_type=int))
     with ThreadPoolExecutor() as threads:
         waiting = threads.submit(client.wait, round)
         for worker in ("a", "b"):
@@ -372,10 +408,11 @@ def test_a_long_wait_and_its_timeout_name_the_missing_workers(client: Client, ca
         assert waiting.result().workers == ("north",)
     assert caplog.records[0].name == "silhouette_client"
     assert caplog.records[0].getMessage().endswith("late is still waiting for south")
+    assert caplog.records[-1].getMessage() == "late was sealed early, with 1 of 2 workers (north)"
 
 
 def test_only_a_plain_round_is_listed(client: Client) -> None:
-    plain = client.start_round("listed", RoundSpec(workers=1, max_pairs=10, plain=True))
+    plain = client.start_round("listed", RoundSpec(workers=1, max_pairs=10, value_type=float, plain=True))
     client.publish(plain, "w0", {7: 0.5, "-1": 2.0})
     assert client.pairs(client.wait(plain), float, key_type=int) == {7: 0.5, -1: 2.0}
     assert list(client.pairs("listed", bytes, key_type=bytes)) == [b"-1", b"7"]

@@ -26,7 +26,7 @@ from silhouette_client.node import free_addresses
 def test_a_worker_has_a_token(secured: tuple[str, Path]) -> None:
     address, folder = secured
     with connect(address, ca_certificate=folder / "certs/ca.crt", token_file=folder / "w0.token") as client:
-        levels = client.start_round("levels-token", RoundSpec(workers=1))
+        levels = client.start_round("levels-token", RoundSpec(workers=1, value_type=int))
         with pytest.raises(RefusedError) as caught:
             client.publish(levels, "w1", {"vertex-17": 3})
         assert caught.value.reason == "FORBIDDEN"

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use super::{Round, Workers};
+use silhouette_text::printable;
+
+use super::{Phase, Round, Workers};
 
 /// How many workers a message names.
 const NAMED: usize = 8;
@@ -28,6 +30,12 @@ impl Round {
         } else {
             format!("{count}, as only {} came", listed(&Vec::from_iter(present)))
         })
+    }
+
+    /// A warning if a round that is no longer open lacks the pairs of some of its workers.
+    pub fn describe_early_sealing(&self) -> Option<String> {
+        let is_partial = self.phase != Phase::Open && self.workers_published < self.workers_expected;
+        is_partial.then(|| printable(&format!("{} was sealed early, with {}", self.id, self.describe_contributors())))
     }
 
     /// Describes the workers that have published, for a message, as in `2 of 3 workers (north, west)`.

@@ -11,7 +11,7 @@ use crate::{
     errors::raise,
     rounds::{DataClass, Name, Spec, Timeout, seconds},
     series::{Series, parse_public_key},
-    values::{Values, encode_keys, encode_pairs, named_type},
+    values::{Listing, Values, encode_keys, encode_pairs, is_row_type, named_type},
 };
 
 /// A client and its settings.
@@ -161,25 +161,29 @@ impl Client {
                     progress.get().set(round.workers_published.into(), round.workers_expected.into());
                 });
             }
-            wait.await.map(DataClass)
+            let ready = wait.await?;
+            if let Some(warning) = ready.describe_early_sealing() {
+                log_warning("silhouette_client", &warning);
+            }
+            Ok::<_, Error>(DataClass(ready))
         })
     }
 
-    #[pyo3(signature = (round, worker, pairs, value_type=None, progress=None))]
+    #[pyo3(signature = (round, worker, pairs, value_type, progress=None))]
     fn publish<'py>(
         &self,
         py: Python<'py>,
         round: Name,
         worker: String,
         pairs: &Bound<'py, PyAny>,
-        #[pyo3(from_py_with = named_type)] value_type: Option<ValueType>,
+        value_type: &Bound<'py, PyAny>,
         progress: Option<Py<Progress>>,
     ) -> Started<'py> {
         let client = self.connection()?;
-        let pairs = encode_pairs(pairs, value_type)?;
+        let (pairs, are_rows) = (encode_pairs(pairs, named_type(value_type)?)?, is_row_type(value_type)?);
         start(py, async move {
             let (uid, recorded) = find(&client, round).await?;
-            let mut publish = client.publish(uid, worker, pairs.for_round(recorded)?);
+            let mut publish = client.publish(uid, worker, pairs.for_round(recorded, are_rows)?);
             if let Some(progress) = progress {
                 publish = publish.on_progress(move |now| progress.get().set(now.done, now.total));
             }
@@ -192,14 +196,10 @@ impl Client {
         py: Python<'py>,
         round: Name,
         #[pyo3(from_py_with = named_type)] wanted: Option<ValueType>,
+        has_text_keys: bool,
     ) -> Started<'py> {
         let client = self.connection()?;
-        start(py, async move {
-            let pairs = client.pairs(round.0).await?;
-            let (keys, found): (Vec<_>, _) =
-                pairs.iter().map(|(key, value)| (key.to_vec(), Some(value.to_vec()))).unzip();
-            Ok::<_, Error>((keys, Values { wanted, recorded: pairs.value_type(), default: None, found }))
-        })
+        start(py, async move { client.pairs(round.0).await.map(|pairs| Listing { pairs, wanted, has_text_keys }) })
     }
 
     fn get<'py>(
@@ -223,13 +223,12 @@ impl Client {
         py: Python<'py>,
         round: Name,
         keys: &Bound<'py, PyAny>,
-        types: &Bound<'py, PyAny>,
+        #[pyo3(from_py_with = named_type)] wanted: Option<ValueType>,
         exactly: Option<u32>,
         mode: &str,
         progress: Option<Py<Progress>>,
     ) -> Started<'py> {
         let client = self.connection()?;
-        let (wanted, default) = (named_type(&types.get_item(0)?)?, named_type(&types.get_item(1)?)?);
         let (mode, keys) = (read_mode(mode)?, encode_keys(keys)?);
         start(py, async move {
             let mut lookups = client.get_many(round.0, keys).mode(mode);
@@ -241,7 +240,7 @@ impl Client {
             }
             let answers = lookups.await?;
             let recorded = answers.value_type().or(round.1);
-            Ok::<_, Error>(Values { wanted, recorded, default, found: answers.into_values() })
+            Ok::<_, Error>(Values { wanted, recorded, default: None, found: answers.into_values() })
         })
     }
 }

@@ -7,7 +7,7 @@ use pyo3::{
     exceptions::{PyTypeError, PyValueError},
     intern,
     prelude::*,
-    types::{PyBytes, PyFloat, PyInt, PyString, PyTuple},
+    types::{PyBytes, PyDict, PyFloat, PyInt, PyString, PyTuple},
 };
 
 use silhouette_client::{Error, ValueType};
@@ -15,12 +15,20 @@ use silhouette_client::{Error, ValueType};
 /// A key and its value.
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);
 
-/// Reads the name of a type, or `None`.
+/// Reads the name of a type, or `None`. To the nodes, the type of a row of numbers is bytes.
 pub(crate) fn named_type(object: &Bound<'_, PyAny>) -> PyResult<Option<ValueType>> {
+    if is_row_type(object)? {
+        return Ok(Some(ValueType::Bytes));
+    }
     let find = |name: String| {
         ValueType::from_name(&name).ok_or_else(|| PyValueError::new_err(format!("{name:?} is not a type of values")))
     };
     object.extract::<Option<String>>()?.map(find).transpose()
+}
+
+/// Whether an object is the numpy type of a row of numbers.
+pub(crate) fn is_row_type(object: &Bound<'_, PyAny>) -> PyResult<bool> {
+    object.hasattr(intern!(object.py(), "subdtype"))
 }
 
 /// Converts a value to another type, unless that would change it. Bytes stand for any type.
@@ -107,9 +115,18 @@ fn decode<'py>(kind: ValueType, py: Python<'py>, bytes: &[u8]) -> PyResult<Bound
 pub(crate) struct Pairs(pub(crate) Vec<Pair>, pub(crate) Option<ValueType>);
 
 impl Pairs {
-    /// The pairs, with values of the type that their round records.
-    pub(crate) fn for_round(self, recorded: Option<ValueType>) -> Result<Vec<Pair>, Error> {
+    /// The pairs, with values of the type that their round records. Without one, readers could take numbers for another type.
+    pub(crate) fn for_round(self, recorded: Option<ValueType>, are_rows: bool) -> Result<Vec<Pair>, Error> {
         let Self(mut pairs, kind) = self;
+        if are_rows && recorded != Some(ValueType::Bytes) {
+            let problem = "rows need a round for them, such as RoundSpec(..., value_type=np.dtype((np.float32, 16)))";
+            return Err(Error::InvalidArgument(problem.to_owned()));
+        }
+        if recorded.is_none() && kind.is_some_and(ValueType::is_number) && !pairs.is_empty() {
+            let problem =
+                "numbers need a round that records their type; add value_type=int or value_type=float to its RoundSpec";
+            return Err(Error::InvalidArgument(problem.to_owned()));
+        }
         let Some((kind, recorded)) = kind.zip(recorded).filter(|(kind, recorded)| kind != recorded) else {
             return Ok(pairs);
         };
@@ -218,21 +235,54 @@ pub(crate) struct Values {
     pub(crate) found: Vec<Option<Vec<u8>>>,
 }
 
+impl Values {
+    fn object<'py>(&self, py: Python<'py>, bytes: &[u8]) -> PyResult<Bound<'py, PyAny>> {
+        let untyped =
+            || PyTypeError::new_err("the round records no type of values; give value_type, or dtype for an array");
+        let kind = self.wanted.or(self.recorded).or(self.default).ok_or_else(untyped)?;
+        let recorded = self.recorded.unwrap_or(kind);
+        let problem = || format!("a value of the round's type {} is not a valid {}", recorded.name(), kind.name());
+        decode(kind, py, &convert(recorded, bytes, kind).ok_or_else(|| PyValueError::new_err(problem()))?)
+    }
+}
+
 impl<'py> IntoPyObject<'py> for Values {
     type Target = PyTuple;
     type Output = Bound<'py, PyTuple>;
     type Error = PyErr;
 
     fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
-        let to_object = |bytes: &Vec<u8>| {
-            let kind = self.wanted.or(self.recorded).or(self.default);
-            let kind =
-                kind.ok_or_else(|| PyTypeError::new_err("the round records no type of values; give value_type"))?;
-            let recorded = self.recorded.unwrap_or(kind);
-            let problem = || format!("a value of the round's type {} is not a valid {}", recorded.name(), kind.name());
-            decode(kind, py, &convert(recorded, bytes, kind).ok_or_else(|| PyValueError::new_err(problem()))?)
-        };
-        let values = self.found.iter().map(|value| value.as_ref().map(to_object).transpose());
+        let values = self.found.iter().map(|value| value.as_ref().map(|bytes| self.object(py, bytes)).transpose());
         (values.collect::<PyResult<Vec<_>>>()?, self.recorded.map(ValueType::name)).into_pyobject(py)
+    }
+}
+
+/// All pairs of a plain round. Python gets a dictionary.
+#[derive(Debug)]
+pub(crate) struct Listing {
+    pub(crate) pairs: silhouette_client::Pairs,
+    /// The type of values that was asked for.
+    pub(crate) wanted: Option<ValueType>,
+    pub(crate) has_text_keys: bool,
+}
+
+impl<'py> IntoPyObject<'py> for Listing {
+    type Target = PyDict;
+    type Output = Bound<'py, PyDict>;
+    type Error = PyErr;
+
+    fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
+        let types = Values { wanted: self.wanted, recorded: self.pairs.value_type(), default: None, found: Vec::new() };
+        let not_text = |_| PyValueError::new_err("a key of the round is not a valid str; list it with key_type=bytes");
+        let dictionary = PyDict::new(py);
+        for (key, value) in self.pairs.iter() {
+            let value = types.object(py, value)?;
+            if self.has_text_keys {
+                dictionary.set_item(str::from_utf8(key).map_err(not_text)?, value)?;
+            } else {
+                dictionary.set_item(key, value)?;
+            }
+        }
+        Ok(dictionary)
     }
 }

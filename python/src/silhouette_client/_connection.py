@@ -14,7 +14,7 @@ from ._native import Progress
 from ._settings import ConnectionOptions
 from ._values import Key, Pairs, TypeName, Value
 from .errors import SilhouetteWarning
-from .rounds import Published, Round
+from .rounds import Published, Round, row_type
 
 Mode: TypeAlias = Literal["auto", "pir", "download"]
 """How lookups read values: by private queries, by downloading everything, or by whichever suits the number of keys."""
@@ -65,7 +65,7 @@ class Connection:
         values: npt.ArrayLike,
         progress: Progress | None,
     ) -> Future[Published]:
-        pairs, kind = _values.columns(keys, values)
+        pairs, kind = _values.columns(keys, values, row_type(round))
         return self._native.publish(round, worker, pairs, kind, progress)
 
     def _get_many(
@@ -78,7 +78,7 @@ class Connection:
         progress: Progress | None,
     ) -> Found:
         _values.refuse_table(keys)
-        return self._native.get_many(round, keys, (_values.value_type(value_type), None), exactly, mode, progress)
+        return self._native.get_many(round, keys, _values.value_type(value_type), exactly, mode, progress)
 
     def _get_array(
         self,
@@ -90,9 +90,11 @@ class Connection:
         progress: Progress | None,
     ) -> Found:
         wanted = None if dtype is None else _values.number_type(np.dtype(dtype))
+        if (row := row_type(round)) is not None and (not isinstance(wanted, np.dtype) or wanted != row):
+            raise ValueError(f"the round has rows of shape {row.shape} and type {row.base}; leave dtype out")
         _values.refuse_table(keys)
         listed = _values.unchanged(keys).ravel().tolist()
-        return self._native.get_many(round, listed, (wanted, "f64"), exactly, mode, progress)
+        return self._native.get_many(round, listed, wanted, exactly, mode, progress)
 
 
 def _connect_again(kind: type[Connection], endpoints: list[str], options: ConnectionOptions) -> Connection:

@@ -9,7 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from ._connection import Found, Mode
-from ._values import Key, KeyKind, TypeName
+from ._values import Key, KeyKind, StoredType, TypeName
 from .rounds import HashedList, Published, Round, RoundSpec
 
 CHECKED_ROWS: int
@@ -61,16 +61,16 @@ class Client:
         round: Round | str,
         worker: str,
         pairs: Iterable[tuple[Hashable, Any]],
-        value_type: TypeName | None = None,
+        value_type: StoredType | None,
         progress: Progress | None = None,
     ) -> Future[Published]: ...
-    def pairs(self, round: Round | str, wanted: TypeName | None) -> Future[tuple[list[bytes], _Values]]: ...
+    def pairs(self, round: Round | str, wanted: TypeName | None, has_text_keys: bool) -> Future[dict[Any, Any]]: ...
     def get(self, round: Round | str, key: Key, wanted: TypeName | None) -> Found: ...
     def get_many(
         self,
         round: Round | str,
         keys: Iterable[Key],
-        types: tuple[TypeName | None, TypeName | None],
+        wanted: StoredType | None,
         exactly: int | None,
         mode: Mode,
         progress: Progress | None,

@@ -1,6 +1,5 @@
 """Keys and values as Python gives them."""
 
-import warnings
 from collections.abc import Hashable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, get_args
@@ -20,6 +19,9 @@ ItemT = TypeVar("ItemT", covariant=True)
 
 TypeName: TypeAlias = Literal["bytes", "text", "i64", "u64", "f64", "json"]
 """The names that rounds and `silhouettectl` have for types of values."""
+
+StoredType: TypeAlias = TypeName | np.dtype[Any]
+"""A type of values: its name, or the numpy type of a row of numbers."""
 
 KeyKind: TypeAlias = Literal["domain", "host", "url", "ip", "hex", "text"]
 """The kind of key that a hashed list holds, which determines the spellings that match."""
@@ -48,19 +50,19 @@ def value_type(kind: type[Value] | None) -> TypeName | None:
     return None if kind is None else TYPES[kind]
 
 
-def type_name(kind: type[Value] | TypeName | npt.DTypeLike) -> TypeName:
-    """Returns the name of a type of Python or numpy, or that name itself."""
+def stored_type(kind: type[Value] | TypeName | npt.DTypeLike) -> StoredType:
+    """Returns the type in which values of a type of Python or numpy are stored. It may be given by its name."""
     if isinstance(kind, str) and kind in get_args(TypeName):
         return cast(TypeName, kind)
     return TYPES[kind] if isinstance(kind, type) and kind in TYPES else number_type(np.dtype(kind))
 
 
-def number_type(dtype: np.dtype[Any]) -> TypeName:
-    """Returns the type in which numbers of an array are published."""
+def number_type(dtype: np.dtype[Any]) -> StoredType:
+    """Returns the type in which the numbers of an array are stored. A row keeps their size, and is little-endian."""
     kinds: dict[str, TypeName] = {"b": "i64", "i": "i64", "u": "u64", "f": "f64"}
-    if dtype.kind not in kinds:
+    if dtype.base.kind not in kinds:
         raise TypeError(f"values are numbers, not {dtype}; use publish and get_many for others")
-    return kinds[dtype.kind]
+    return np.dtype((dtype.base.newbyteorder("<"), dtype.shape)) if dtype.shape else kinds[dtype.kind]
 
 
 def pairs(given: Pairs) -> Iterable[tuple[Hashable, Any]]:
@@ -68,23 +70,19 @@ def pairs(given: Pairs) -> Iterable[tuple[Hashable, Any]]:
     return given.items() if hasattr(given, "items") else given
 
 
-def dictionary(listed: tuple[list[bytes], tuple[list[Any], TypeName | None]], key_type: type[Key]) -> dict[Any, Any]:
-    """Returns the keys and values of a plain round as a dictionary whose keys have this type."""
-    keys, (values, _) = listed
+def dictionary(listed: dict[Any, Any], key_type: type[Key]) -> dict[Any, Any]:
+    """Returns the pairs of a plain round with keys of this type. They are bytes so far, unless text was asked for."""
     if key_type not in (str, bytes, int):
         raise TypeError(f"keys are listed as str, bytes or int, not {key_type!r}")
-    return {_listed_key(key, key_type): value for key, value in zip(keys, values, strict=True)}
-
-
-def _listed_key(key: bytes, kind: type[Key]) -> Key:
-    # Python's own errors would show the key.
+    if key_type is not int:
+        return listed
+    # Python's own error would show the key.
     with suppress(ValueError):
-        if kind is not int:
-            return key.decode() if kind is str else key
+        numbers = list(map(int, listed))
         # `int` also accepts `007` and ` 7`, which are other keys than 7.
-        if b"%d" % int(key) == key:
-            return int(key)
-    raise ValueError(f"a key of the round is not a valid {kind.__name__}; list it with key_type=bytes")
+        if all(b"%d" % number == key for number, key in zip(numbers, listed, strict=True)):
+            return dict(zip(numbers, listed.values(), strict=True))
+    raise ValueError("a key of the round is not a valid int; list it with key_type=bytes")
 
 
 def refuse_table(keys: object) -> None:
@@ -100,27 +98,55 @@ def unchanged(given: npt.ArrayLike) -> Array:
     )
 
 
-def columns(keys: npt.ArrayLike, values: npt.ArrayLike) -> tuple[Iterable[tuple[Key, Value]], TypeName]:
-    """Returns the pairs of two arrays without those that are masked, and the type of their values."""
+def columns(
+    keys: npt.ArrayLike, values: npt.ArrayLike, row: np.dtype[Any] | None
+) -> tuple[Iterable[tuple[Key, Value]], StoredType]:
+    """Returns the pairs of two arrays without those that are masked, and the type of their values.
+
+    If the values have more axes than the keys, each key has a row. `row` is the type of the round's rows, if known.
+    """
     refuse_table(keys)
-    masked_keys, masked_values = unchanged(keys), unchanged(values)
-    if masked_keys.shape != masked_values.shape:
-        raise ValueError(f"keys have shape {masked_keys.shape}, but values {masked_values.shape}")
-    present = ~(np.ma.getmaskarray(masked_keys) | np.ma.getmaskarray(masked_values))
-    found = zip(masked_keys.data[present].tolist(), masked_values.data[present].tolist(), strict=True)
-    return found, number_type(np.asarray(values).dtype)
+    masked_keys, numbers = unchanged(keys), np.ma.asarray(values)
+    shape, axes = masked_keys.shape, masked_keys.ndim
+    if numbers.shape[:axes] != shape or (row is not None and numbers.size and numbers.shape[axes:] != row.shape):
+        wanted = "" if row is None else f", and the round's rows {row.shape}"
+        raise ValueError(f"keys have shape {shape}{wanted}, but values {numbers.shape}")
+    kind = number_type(np.dtype((numbers.dtype, numbers.shape[axes:])))
+    has_gaps = np.ma.getmaskarray(numbers).any(axis=tuple(range(axes, numbers.ndim)))
+    present = ~(np.ma.getmaskarray(masked_keys) | has_gaps)
+    if isinstance(kind, str):
+        # numpy has rounded the large integers of a list that also has floats.
+        listed = (numbers if hasattr(values, "dtype") else unchanged(values)).data[present].tolist()
+    else:
+        kind = kind if row is None else row
+        listed = _row_bytes(numbers.data[present], kind)
+    return zip(masked_keys.data[present].tolist(), listed, strict=True), kind
+
+
+def _row_bytes(rows: npt.NDArray[Any], row: np.dtype[Any]) -> list[bytes]:
+    with np.errstate(all="ignore"):
+        stored = np.ascontiguousarray(rows, row.base)
+        is_exact = stored.dtype == rows.dtype or (
+            np.array_equal(stored, rows, equal_nan=True)
+            and np.array_equal(stored.astype(rows.dtype), rows, equal_nan=True)
+        )
+    if not is_exact:
+        raise ValueError(f"storing these numbers as {row.base} would change them; convert them first, with astype")
+    return cast(list[bytes], stored.reshape(-1).view(f"V{row.itemsize}").tolist())
 
 
 def masked(found: tuple[list[Any], TypeName | None], keys: npt.ArrayLike, dtype: npt.DTypeLike | None) -> Array:
     """Returns values as an array in which absent ones are masked, given the type that their round records."""
     values, recorded = found
-    if dtype is None and recorded not in DTYPES:
-        raise TypeError(f"the round has values of type {recorded}; use get_many for them")
     absent = np.array([value is None for value in values], dtype=bool)
-    present = np.array(
-        [0 if value is None else value for value in values], DTYPES[recorded] if dtype is None else dtype
-    )
-    # The bytes of a small integer are those of a float near 1e-323.
-    if dtype is None and recorded is None and np.any((present != 0) & (np.abs(present) < np.finfo(float).tiny)):
-        warnings.warn("these values look like integers; pass dtype=int, or give the round a value_type", stacklevel=3)
-    return np.ma.MaskedArray(present, absent).reshape(np.shape(keys))
+    if dtype is not None and not isinstance(row := number_type(np.dtype(dtype)), str):
+        present = [value for value in values if value is not None]
+        if recorded not in ("bytes", None) or any(len(value) != row.itemsize for value in present):
+            raise ValueError(f"the round's values are not rows of shape {row.shape} and type {row.base}")
+        rows = np.ma.MaskedArray(np.zeros((len(values), *row.shape), row.base), True)
+        rows[~absent] = np.frombuffer(b"".join(present), row)
+        return rows.reshape(np.shape(keys) + row.shape)
+    if dtype is None and recorded not in DTYPES:
+        raise TypeError(f"the round has values of type {recorded}; use get_many for them, or give the dtype of rows")
+    numbers = [0 if value is None else value for value in values]
+    return np.ma.MaskedArray(numbers, absent, DTYPES[recorded] if dtype is None else dtype).reshape(np.shape(keys))

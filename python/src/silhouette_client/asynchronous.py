@@ -11,7 +11,7 @@ from . import _values
 from ._connection import Connection, Mode
 from ._settings import ConnectionOptions
 from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec
+from .rounds import Published, Round, RoundSpec, row_type, with_row_type
 from .series import AsyncSeries, Omitted, PublicKeys, public_keys
 
 
@@ -46,17 +46,17 @@ class AsyncClient(Connection):
         >>> from silhouette_client import RoundSpec, connect_async
         >>> async def exchange():
         ...     async with connect_async() as client:
-        ...         levels = await client.start_round("levels-2", RoundSpec(workers=2))
+        ...         levels = await client.start_round("levels-2", RoundSpec(workers=2, value_type=int))
         ...         await asyncio.gather(
         ...             client.publish(levels, "worker-0", {"vertex-1": 3}),
         ...             client.publish(levels, "worker-1", {"vertex-2": 5}),
         ...         )
         ...         await client.wait(levels)
-        ...         return await client.get_many(levels, ["vertex-2", "vertex-3"], int)
+        ...         return await client.get_many(levels, ["vertex-2", "vertex-3"])
         >>> asyncio.run(exchange())
         [5, None]
         """
-        return await asyncio.wrap_future(self._native.start_round(id, spec))
+        return with_row_type(await asyncio.wrap_future(self._native.start_round(id, spec)), spec)
 
     async def publish(
         self,
@@ -80,7 +80,7 @@ class AsyncClient(Connection):
 
     async def wait(self, round: Round | str) -> Round:
         """Waits until values can be looked up: all workers have published, and the round is encoded."""
-        return await asyncio.wrap_future(self._native.wait(round))
+        return with_row_type(await asyncio.wrap_future(self._native.wait(round)), round)
 
     @overload
     async def get(self, round: Round | str, key: Key, value_type: type[ValueT]) -> ValueT | None: ...
@@ -134,6 +134,7 @@ class AsyncClient(Connection):
         mode: Mode = "auto",
     ) -> Array:
         """Looks up an array of keys, and returns an array of the same shape in which absent keys are masked."""
+        dtype = row_type(round) if dtype is None else dtype
         call = self._get_array(round, keys, dtype, exactly, mode, None)
         return _values.masked(self._with_warnings(await asyncio.wrap_future(call)), keys, dtype)
 
@@ -147,7 +148,7 @@ class AsyncClient(Connection):
         self, round: Round | str, value_type: type[Value] | None = None, *, key_type: type[Any] = str
     ) -> dict[Any, Any]:
         """Downloads all pairs of a round that was started with `plain=True`. Other rounds cannot be listed."""
-        listed = await asyncio.wrap_future(self._native.pairs(round, _values.value_type(value_type)))
+        listed = await asyncio.wrap_future(self._native.pairs(round, _values.value_type(value_type), key_type is str))
         return _values.dictionary(self._with_warnings(listed), key_type)
 
     async def get_round(self, round: Round | str) -> Round:

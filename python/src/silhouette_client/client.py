@@ -12,7 +12,7 @@ from ._native import Progress
 from ._progress import result, result_shown
 from ._settings import ConnectionOptions
 from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec
+from .rounds import Published, Round, RoundSpec, row_type, with_row_type
 from .series import Omitted, PublicKeys, Series, public_keys
 
 
@@ -59,13 +59,13 @@ class Client(Connection):
 
         >>> from silhouette_client import RoundSpec, connect
         >>> with connect() as client:
-        ...     degrees = client.start_round("degrees-1", RoundSpec(workers=1))
+        ...     degrees = client.start_round("degrees-1", RoundSpec(workers=1, value_type=int))
         ...     published = client.publish(degrees, "worker-0", {"vertex-17": 3, "vertex-4": 11})
         ...     ready = client.wait(degrees)
-        ...     client.get(degrees, "vertex-17", int)
+        ...     client.get(degrees, "vertex-17")
         3
         """
-        return result(self._native.start_round(id, spec))
+        return with_row_type(result(self._native.start_round(id, spec)), spec)
 
     def publish(
         self,
@@ -85,7 +85,7 @@ class Client(Connection):
         Args:
             round: The round, or its id.
             worker: The worker's name.
-            pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples. A numeric value is stored in 8 bytes.
+            pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples. Numbers need a round with a `value_type`.
             value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
             compare: Has no effect, since nodes always compare a repeated publication with the first one.
 
@@ -101,7 +101,18 @@ class Client(Connection):
     def publish_array(
         self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, *, compare: bool = False
     ) -> Published:
-        """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
+        """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out.
+
+        With a further axis, the values are a row for each key. A row is left out if any of its numbers is masked.
+
+        >>> import numpy as np
+        >>> with connect() as client:
+        ...     items = client.start_round("items-1", RoundSpec(workers=1, value_type=np.dtype((np.float32, 2))))
+        ...     published = client.publish_array(items, "worker-0", ["a", "b"], [[1, 0.5], [2, 0.25]])
+        ...     print(client.get_array(client.wait(items), ["b", "c"]))
+        [[2.0 0.25]
+         [-- --]]
+        """
         progress = Progress()
         call = self._publish_array(round, worker, keys, values, progress)
         return result_shown(call, progress, "publishing")
@@ -110,7 +121,8 @@ class Client(Connection):
         """Waits until values can be looked up: all workers have published, and the round is encoded.
 
         After ten seconds, and then at growing intervals, the logger `silhouette_client` names the missing workers. If
-        the round was sealed without some of them, `workers` of the result has those that published.
+        the round was sealed without some of them, it warns of that, and `workers` of the result has those that
+        published.
 
         Raises:
             RoundFailedError: The round will never be ready.
@@ -119,7 +131,8 @@ class Client(Connection):
                 long as the cluster is reachable.
         """
         progress = Progress()
-        return result_shown(self._native.wait(round, timeout, progress), progress, "waiting", "workers")
+        ready = result_shown(self._native.wait(round, timeout, progress), progress, "waiting", "workers")
+        return with_row_type(ready, round)
 
     @overload
     def get(self, round: Round | str, key: Key, value_type: type[ValueT]) -> ValueT | None: ...
@@ -196,7 +209,8 @@ class Client(Connection):
     ) -> Array:
         """Looks up an array of keys, and returns an array of the same shape in which absent keys are masked.
 
-        Without `dtype`, the values have the type that the round records. If it records none, they are read as floats.
+        Without `dtype`, the values have the type that the round records. Rows add their axes to the result. They
+        need a `dtype` such as `np.dtype((np.float32, 16))`, unless `round` stems from `start_round`.
 
         >>> import numpy as np
         >>> with connect() as client:
@@ -210,6 +224,7 @@ class Client(Connection):
         30
         """
         progress = Progress()
+        dtype = row_type(round) if dtype is None else dtype
         call = self._get_array(round, keys, dtype, exactly, mode, progress)
         return _values.masked(self._with_warnings(result_shown(call, progress, "looking up")), keys, dtype)
 
@@ -235,7 +250,7 @@ class Client(Connection):
         ...     client.pairs(client.wait(words))
         {'be': 2, 'or': 1, 'to': 2}
         """
-        listed = result(self._native.pairs(round, _values.value_type(value_type)))
+        listed = result(self._native.pairs(round, _values.value_type(value_type), key_type is str))
         return _values.dictionary(self._with_warnings(listed), key_type)
 
     def get_round(self, round: Round | str) -> Round:

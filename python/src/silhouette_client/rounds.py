@@ -1,12 +1,13 @@
 """Descriptions of rounds. All of them are public: every worker and every node knows them."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
-from typing import Literal
+from typing import Any, Literal
 
+import numpy as np
 import numpy.typing as npt
 
-from ._values import DTYPES, KeyKind, TypeName, Value, type_name
+from ._values import DTYPES, KeyKind, TypeName, Value, stored_type
 
 Phase = Literal["open", "sealed", "ready", "failed", "expired", "unknown"]
 
@@ -80,7 +81,12 @@ class RoundSpec:
     """
 
     value_type: type[Value] | TypeName | npt.DTypeLike | None = None
-    """The type of the values, such as `int`, so that lookups need not name it."""
+    """The type of the values, such as `int`. Numbers can be published only with one, and lookups then need not name it.
+
+    A type such as `np.dtype((np.float32, 16))` gives each key a row of numbers, for `publish_array` and `get_array`.
+    Nodes record only the length of a row, so the type is known to the round that `start_round` returns, and to
+    `wait`'s result for that round.
+    """
 
     max_key_bytes: int | None = None
     """Maximum length of a key. With short keys, nodes reserve less memory."""
@@ -99,9 +105,11 @@ class RoundSpec:
 
     def __post_init__(self) -> None:
         if self.value_type is not None:
-            name = type_name(self.value_type)
-            object.__setattr__(self, "value_type", name)
-            if name in DTYPES and self.fixed_value_bytes is None:
+            kind = stored_type(self.value_type)
+            object.__setattr__(self, "value_type", kind)
+            if isinstance(kind, np.dtype):
+                object.__setattr__(self, "fixed_value_bytes", kind.itemsize)
+            elif kind in DTYPES and self.fixed_value_bytes is None:
                 object.__setattr__(self, "fixed_value_bytes", 8)
 
 
@@ -193,3 +201,15 @@ class Published:
 
     already: bool
     """Whether the worker had published exactly these pairs before."""
+
+
+def row_type(source: Round | RoundSpec | str) -> np.dtype[Any] | None:
+    """Returns the type of a round's rows of numbers, if it has those and this object knows it."""
+    kind = getattr(getattr(source, "spec", source), "value_type", None)
+    return kind if isinstance(kind, np.dtype) else None
+
+
+def with_row_type(round: Round, source: Round | RoundSpec | str) -> Round:
+    """Returns what the nodes have said about a round, with the type of its rows from `source`."""
+    row = row_type(source)
+    return round if row is None else replace(round, spec=replace(round.spec, value_type=row))

@@ -1,9 +1,9 @@
 # The parts of `make bench`, each of which is a target bench-run-PART. Included by the Makefile; see bench/README.md.
 
-BENCH_DEFAULT := release defaults okvs pir scan system browser
+BENCH_DEFAULT := release defaults interfaces okvs pir scan system browser
 BENCH_OPTIONAL := rounds checks lists limits large mirrors readers load profile
 
-.PHONY: bench-builds $(addprefix bench-run-,$(BENCH_DEFAULT) $(BENCH_OPTIONAL))
+.PHONY: bench-builds bench-python $(addprefix bench-run-,$(BENCH_DEFAULT) $(BENCH_OPTIONAL))
 
 # All measurements go to one report; the manual's tables of performance are written from it.
 REPORT := $(TARGET)/bench/report.json
@@ -36,6 +36,16 @@ bench-run-checks: bench-builds
 
 bench-run-defaults: bench-builds
 	$(call COMPARE_CLUSTERS,defaults)
+
+# The optimised package has a folder of its own, so that it does not replace the one that the tests use.
+OPTIMISED_PYTHON := $(TARGET)/bench/python
+
+bench-python: setup python-environment
+	PATH="$(VENV)/bin:$$PATH" CARGO_TARGET_DIR="$(BIN)/.." "$(VENV)"/bin/pip install --quiet --no-index --upgrade --no-deps \
+		--no-build-isolation --target "$(OPTIMISED_PYTHON)" ./python
+
+bench-run-interfaces: build bench-python
+	PYTHONPATH="$(OPTIMISED_PYTHON)" $(CLUSTERS) interfaces "$(VENV)/bin/python"
 
 bench-builds:
 	@tools/setup.sh python3

@@ -20,6 +20,8 @@ pub const OKVS: &str = "okvs";
 pub const PEERS: &str = "peers";
 /// Rounds without flags, beside the last release.
 pub const DEFAULTS: &str = "defaults";
+/// The command line and Python beside the Rust library.
+pub const INTERFACES: &str = "interfaces";
 /// A lookup in the database of 1 GB that papers use.
 pub const GIGABYTE: &str = "gigabyte";
 /// Rounds and failover beside etcd. In each row, less is better.

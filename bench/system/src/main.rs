@@ -9,6 +9,7 @@ mod etcd;
 mod failover;
 mod growth;
 mod hashed_lists;
+mod interfaces;
 mod iteration;
 mod last_release;
 mod levels;
@@ -100,6 +101,11 @@ enum Benchmark {
         old: PathBuf,
         /// The folder with the programs to judge.
         new: PathBuf,
+    },
+    /// The command line and Python beside the Rust library.
+    Interfaces {
+        /// An interpreter with the optimised package.
+        python: PathBuf,
     },
     /// A step of a graph computation, beside the same with etcd.
     Step {
@@ -204,6 +210,7 @@ impl Benchmark {
             Self::BusyCluster { etcd } => busy_cluster::measure(report, etcd).await,
             Self::LastRelease { old, new } => last_release::measure(report, old, new).await,
             Self::Defaults { old, new } => defaults::measure(report, old, new).await,
+            Self::Interfaces { python } => interfaces::measure(report, python).await,
             Self::Step { etcd } => iteration::measure(report, etcd).await,
             Self::Cores => cores::measure(report, graph).await,
             Self::Parties => parties::measure(report, graph.context("name a graph with --graph")?).await,

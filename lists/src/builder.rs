@@ -227,6 +227,12 @@ impl ListBuilder {
         self.reach.begin_file(self.list.sources.last().map(|source| source.name.clone()), self.added);
     }
 
+    /// Notes that the current source has too many bad rows.
+    pub(crate) fn note_bad_rows(&mut self, bad: u64, all: u64) {
+        let name = self.list.sources.last().map_or("the file", |source| &source.name);
+        self.list.bad_source.get_or_insert(format!("{bad} of the {all} rows of {name} are bad"));
+    }
+
     /// A filter, unlike a feed, is expected to have exceptions for its own entries.
     pub(crate) fn end_file(&mut self, is_filter: bool) {
         self.reach.end_file(is_filter.then_some(self.added));

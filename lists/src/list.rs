@@ -51,6 +51,8 @@ pub struct List {
     pub(crate) late_exceptions: Tally,
     /// An entry with very many holes and entries within it, after their number.
     pub(crate) most_nested: Option<(usize, String)>,
+    /// Describes the first source that has too many bad rows.
+    pub(crate) bad_source: Option<String>,
     pub(crate) judgement: Judgement,
     pub(crate) randomness: Randomness,
     /// It still has the repeats of keys that cover only themselves.
@@ -78,6 +80,7 @@ impl List {
             kept: 0,
             late_exceptions: Tally::default(),
             most_nested: None,
+            bad_source: None,
             judgement: Judgement::default(),
             randomness,
             spill: Spill::new(),

@@ -89,6 +89,11 @@ impl List {
         sizes
     }
 
+    /// Says so if a source has lost so many rows that its download is probably damaged.
+    pub fn too_many_bad_rows(&self) -> Option<&str> {
+        self.bad_source.as_deref()
+    }
+
     /// A warning for each allowlist that has halved since an earlier list, unless the owner has only removed or reordered some.
     pub fn allowlist_warnings(&self, earlier: &Manifest, key: Option<&SigningKey>) -> Vec<String> {
         let (previous, _) = split_records(earlier, key);

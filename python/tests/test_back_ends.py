@@ -28,6 +28,7 @@ from silhouette_client import (
 )
 from silhouette_client.node import free_addresses
 
+SIGNER = SigningKey.generate()
 ENTRIES = 200_000
 LEAST_DOWNLOAD_BYTES = 10 * ENTRIES
 """The fingerprints alone. A query with its hint takes far less."""
@@ -47,7 +48,7 @@ LOOKUPS: list[Callable[[Series], object]] = [
 def numbers(endpoint: str) -> str:
     """The name of a series whose download is much larger than a query."""
     with connect(endpoint) as client:
-        client.series("back-end").publish_hashed(range(ENTRIES), keys="text")
+        client.series("back-end").publish_hashed(range(ENTRIES), keys="text", sign_with=SIGNER)
     return "back-end"
 
 
@@ -70,7 +71,7 @@ def test_the_mode_of_a_series_applies_to_every_lookup_also_after_pickling(
     relay: Relay, numbers: str, look_up: Callable[[Series], object]
 ) -> None:
     with connect(relay.endpoint, discover_members=False) as client:
-        copy = pickle.loads(pickle.dumps(client.series(numbers, mode="download")))
+        copy = pickle.loads(pickle.dumps(client.series(numbers, public_key=SIGNER.public_key, mode="download")))
     with copy.client:
         look_up(copy)
     assert relay.down.carried_bytes > LEAST_DOWNLOAD_BYTES
@@ -78,7 +79,7 @@ def test_the_mode_of_a_series_applies_to_every_lookup_also_after_pickling(
 
 def test_the_mode_of_a_call_wins(relay: Relay, numbers: str) -> None:
     with connect(relay.endpoint, discover_members=False) as client:
-        series = client.series(numbers, mode="download")
+        series = client.series(numbers, public_key=SIGNER.public_key, mode="download")
         assert series.get_many(["7"], mode="pir").values == [""]
         assert series.check(["7"], mode="auto").results == (Listed("7", ""),)
     assert relay.down.carried_bytes < LEAST_DOWNLOAD_BYTES
@@ -88,7 +89,7 @@ def test_the_deadline_ends_every_lookup_also_after_pickling(relay: Relay, number
     relay.down.hold_after(0)
     # Without the deadline, these lookups would outlast the test's time limit.
     with connect(relay.endpoint, discover_members=False, timeout=3600) as client:
-        copy = pickle.loads(pickle.dumps(client.series(numbers, deadline=0.05)))
+        copy = pickle.loads(pickle.dumps(client.series(numbers, public_key=SIGNER.public_key, deadline=0.05)))
     with copy.client:
         for look_up in LOOKUPS:
             with pytest.raises(TimedOutError) as raised:
@@ -101,7 +102,7 @@ def test_the_deadline_ends_every_lookup_also_after_pickling(relay: Relay, number
 def test_an_awaited_lookup_has_the_deadline_too(relay: Relay, numbers: str) -> None:
     async def contains() -> bool:
         async with connect_async(relay.endpoint, discover_members=False, timeout=3600) as client:
-            return await client.series(numbers, deadline=0.05).contains("7")
+            return await client.series(numbers, public_key=SIGNER.public_key, deadline=0.05).contains("7")
 
     relay.down.hold_after(0)
     with pytest.raises(TimedOutError):
@@ -118,7 +119,7 @@ def test_cancelling_a_lookup_does_not_restart_its_download(relay: Relay, numbers
     async def download(is_cancelled: bool) -> int:
         before = relay.down.carried_bytes
         async with connect_async(relay.endpoint, discover_members=False) as client:
-            series = client.series(numbers, mode="download")
+            series = client.series(numbers, public_key=SIGNER.public_key, mode="download")
             if is_cancelled:
                 relay.down.hold_after(LEAST_DOWNLOAD_BYTES)
                 lookup = asyncio.create_task(series.contains("7"))
@@ -152,7 +153,9 @@ def test_the_cache_keeps_only_what_fits(relay: Relay, client: Client, numbers: s
 
 def test_with_refresh_lookups_send_nothing_also_after_pickling(relay: Relay, numbers: str) -> None:
     with connect(relay.endpoint, discover_members=False) as client:
-        copy = pickle.loads(pickle.dumps(client.series(numbers, refresh=3600, deadline=60)))
+        copy = pickle.loads(
+            pickle.dumps(client.series(numbers, public_key=SIGNER.public_key, refresh=3600, deadline=60))
+        )
     with copy.client:
         assert "7" in copy
         relay.down.hold_after(0)
@@ -212,7 +215,7 @@ def test_a_forked_process_answers_from_the_inherited_copy_and_refreshes_it(tmp_p
 
 
 def test_a_forked_process_that_only_closes_the_client_leaves_the_parent_alone(client: Client, numbers: str) -> None:
-    series = client.series(numbers, refresh=0.1)
+    series = client.series(numbers, public_key=SIGNER.public_key, refresh=0.1)
     assert "7" in series
     child = multiprocessing.get_context("fork").Process(target=client.close, daemon=True)
     child.start()

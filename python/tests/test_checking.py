@@ -25,6 +25,7 @@ from silhouette_client import (
 
 KNOWN_ANSWERS = Path(__file__).parents[2] / "lists/tests/known-answers.json"
 KEYS = ["#top", "https://www.phishing.example/login", "news.example", "(https://phishing.example/login)"]
+SIGNER = SigningKey.generate()
 NOT_A_HOST = Invalid("not a valid host name, IP address or URL")
 RESULTS = (NOT_A_HOST, Listed("phishing.example", 7), Unlisted(), NOT_A_HOST)
 
@@ -49,7 +50,6 @@ def test_each_key_gets_its_own_result(client: Client, public_key: str) -> None:
     assert (checked.round_id, checked.possibly_old, checked.verified) == ("checked/1", False, True)
     assert checked.signed_at is not None
     assert pickle.loads(pickle.dumps(checked)) == checked
-    assert not client.series("checked").check([]).verified
 
 
 def test_a_check_can_be_awaited(endpoint: str, public_key: str) -> None:
@@ -60,9 +60,8 @@ def test_a_check_can_be_awaited(endpoint: str, public_key: str) -> None:
     assert asyncio.run(check()).results == RESULTS
 
 
-@pytest.mark.usefixtures("public_key")
-def test_code_that_expects_two_answers_fails(client: Client) -> None:
-    checked = client.series("checked").check(KEYS)
+def test_code_that_expects_two_answers_fails(client: Client, public_key: str) -> None:
+    checked = client.series("checked", public_key=public_key).check(KEYS)
     mistakes: list[tuple[Callable[[Any], object], Any]] = [(bool, checked), (any, checked), (all, checked.results)]
     for test, subject in [*mistakes, *((bool, result) for result in checked.results)]:
         with pytest.raises(TypeError):
@@ -70,31 +69,31 @@ def test_code_that_expects_two_answers_fails(client: Client) -> None:
     assert not any(hasattr(checked.results[0], name) for name in ("match", "value"))
 
 
-@pytest.mark.usefixtures("public_key")
 @pytest.mark.parametrize("keys", ["a.example", b"a.example", bytearray(b"a.example"), pd.DataFrame({"a.example": []})])
-def test_one_key_or_a_table_is_not_taken_for_a_list_of_keys(client: Client, keys: Any) -> None:
+def test_one_key_or_a_table_is_not_taken_for_a_list_of_keys(client: Client, public_key: str, keys: Any) -> None:
     with pytest.raises(TypeError, match="keys are"):
-        client.series("checked").check(keys)
+        client.series("checked", public_key=public_key).check(keys)
+
+
+def test_a_text_that_is_not_unicode_is_invalid_and_hides_nothing(client: Client, public_key: str) -> None:
+    keys = json.loads(r'["\ud800.example", "phishing.example"]')
+    assert client.series("checked", public_key=public_key).check(keys).results == RESULTS[:2]
 
 
 @pytest.mark.usefixtures("public_key")
-def test_a_text_that_is_not_unicode_is_invalid_and_hides_nothing(client: Client) -> None:
-    keys = json.loads(r'["\ud800.example", "phishing.example"]')
-    assert client.series("checked").check(keys).results == RESULTS[:2]
-
-
-def test_a_list_that_is_not_hashed_is_checked_byte_for_byte(client: Client) -> None:
-    series = client.series("checked-pairs")
-    series.publish({"tea": 2, b"\xff": 0})
-    results = series.check(["tea", "Tea", b"\xff"], float).results
-    assert results == (Listed("tea", 2.0), Unlisted(), Listed(b"\xff", 0.0))
+def test_there_is_no_verdict_without_a_public_key(client: Client) -> None:
+    client.series("checked-pairs").publish({"a.example": 2})
+    for name in ("checked", "checked-pairs"):
+        with pytest.raises(ValueError, match="public_key="):
+            client.series(name).check(["https://a.example/"])
+    assert client.series("checked-pairs").get("a.example") == 2
 
 
 @pytest.mark.parametrize("kind", ["text", "hex", "host", "domain", "url", "ip"])
 def test_known_keys_get_their_known_verdicts_in_one_check(client: Client, kind: Any) -> None:
     cases = [case for case in json.loads(KNOWN_ANSWERS.read_text())["keys"] if case["kind"] == kind]
-    series = client.series(f"checked-{kind}")
-    series.publish_hashed([case["normal"] for case in cases if case["normal"] is not None], keys=kind)
+    series = client.series(f"checked-{kind}", public_key=SIGNER.public_key)
+    series.publish_hashed([case["normal"] for case in cases if case["normal"] is not None], keys=kind, sign_with=SIGNER)
     results = series.check(case["typed"] for case in cases).results
     assert [None if isinstance(each, Invalid) else each for each in results] == [
         case["normal"] and Listed(case["normal"], "") for case in cases
@@ -102,8 +101,8 @@ def test_known_keys_get_their_known_verdicts_in_one_check(client: Client, kind: 
 
 
 def test_a_hash_of_another_length_is_invalid_and_other_calls_warn_once(client: Client) -> None:
-    series = client.series("checked-hashes")
-    series.publish_hashed((sha1(str(number)) for number in range(122_000, 124_000)), keys="hex")
+    series = client.series("checked-hashes", public_key=SIGNER.public_key)
+    series.publish_hashed((sha1(str(number)) for number in range(122_000, 124_000)), keys="hex", sign_with=SIGNER)
     listed, invalid = series.check([sha1("123456"), "123456"]).results
     assert listed == Listed(sha1("123456"), "")
     assert invalid == Invalid("not a hash of 40 hexadecimal digits like the list's entries")

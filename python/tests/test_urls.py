@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from nodes import PROGRAMS
-from silhouette_client import Client, Invalid, Listed
+from silhouette_client import Client, Invalid, Listed, SigningKey
 
 SCHEMES = ["https://", "HTTP://user:secret@", "hxxp://", "", "(https://"]
 LABELS = ["www.", "WWW.", "bücher.", "xn--a.", "%41.", "a$b.", ""]
@@ -44,7 +44,8 @@ def test_a_url_is_found_under_the_normal_form_that_rust_gives_it(client: Client)
     urls = generated_urls() + public_urls()
     forms = forms_in_rust(urls)
     assert 0 < forms.count("") < len(urls) / 2
-    series = client.series("normal-forms")
+    key = SigningKey.generate()
+    series = client.series("normal-forms", public_key=key.public_key)
     # An entry would hide the longer ones below it, so each list has forms with the same number of steps.
     steps = [sum(map(form.count, "./?&")) - form.count("/?") for form in forms]
     for count in set(steps):
@@ -52,7 +53,7 @@ def test_a_url_is_found_under_the_normal_form_that_rust_gives_it(client: Client)
         # Publishers skip a host of one label.
         group = [(url, form) for url, form in group if form == "" or any(mark in form for mark in "./:")]
         series.delete()
-        series.publish_hashed([f"http://{form}" for _, form in group if form], keys="url", min_keys=0)
+        series.publish_hashed([f"http://{form}" for _, form in group if form], keys="url", min_keys=0, sign_with=key)
         results = series.check([url for url, _ in group], mode="download").results
         assert [None if isinstance(each, Invalid) else each for each in results] == [
             Listed(form, "") if form else None for _, form in group

@@ -88,20 +88,19 @@ def test_a_failure_stops_the_heartbeat_and_leaves_the_list(machine: Machine, mis
     assert machine.heartbeats() == before + 1
 
 
-def test_a_list_that_has_shrunk_sends_no_heartbeat_until_it_recovers_or_its_settings_change(machine: Machine) -> None:
+def test_a_list_that_has_halved_is_not_published_and_sends_no_heartbeat(machine: Machine) -> None:
     def sends_heartbeat(entries: int) -> bool:
         before = machine.heartbeats()
         machine.write_feed(LISTED, *(f"https://site{number}.example/" for number in range(entries - 1)))
-        machine.run(JOB)
+        machine.attempt(JOB)
         return machine.heartbeats() > before
 
+    assert [sends_heartbeat(entries) for entries in (900, 150, 150, 800)] == [True, False, False, True]
     machine.run(f"sudo sed -i 's/^FLAGS=/&--min-keys 1/' {SETTINGS}")
-    assert [sends_heartbeat(entries) for entries in (3000, 400, 400, 2900, 1)] == [True, False, False, True, False]
-    assert "no heartbeat is sent" in machine.run("sudo journalctl --sync; sudo journalctl -u silhouette-list@blocklist")
+    assert sends_heartbeat(1)
+    machine.run(f"sudo sed -i 's/--min-keys 1//' {SETTINGS}")
     machine.reboot()
     assert machine.is_listed(LISTED)
-    assert not sends_heartbeat(1)
-    machine.run(f"sudo sed -i 's/--min-keys 1//' {SETTINGS}")
     assert sends_heartbeat(1)
 
 

@@ -69,12 +69,12 @@ def test_a_token_goes_only_to_its_own_origin_and_never_in_plaintext() -> None:
         connect("http://lists.example/in-turn/", token_file=token)
 
 
-@pytest.mark.usefixtures("provider")
 @pytest.mark.parametrize("path", ["queries-only", "few-downloads"])
-def test_a_reader_queries_if_a_gateway_refuses_its_download(path: str) -> None:
+def test_a_reader_queries_if_a_gateway_refuses_its_download(provider: Provider, path: str) -> None:
     take_requests()
     with connect(f"{SITE}/{path}/") as client:
-        assert client.series(SERIES).check([LISTED], exactly=100).results[0].verdict == "listed"
+        series = client.series(SERIES, public_key=provider.public_key)
+        assert series.check([LISTED], exactly=100).results[0].verdict == "listed"
     assert any(request["path"].endswith("DownloadEncoding") for request in take_requests())
 
 
@@ -85,13 +85,12 @@ def test_a_reader_waits_as_long_as_retry_after_says(provider: Provider) -> None:
     assert [request["status"] for request in take_requests()].count(429) <= 3
 
 
-@pytest.mark.usefixtures("provider")
-def test_retry_after_also_holds_up_later_lookups() -> None:
+def test_retry_after_also_holds_up_later_lookups(provider: Provider) -> None:
     with connect(f"{SITE}/closed/", timeout=10) as client:
         for _ in range(3):
             take_requests()
             with pytest.raises(UnreachableError, match="429"):
-                client.series(SERIES).check([LISTED])
+                client.series(SERIES, public_key=provider.public_key).check([LISTED])
     assert take_requests() == []
 
 

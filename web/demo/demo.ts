@@ -36,8 +36,7 @@ export interface Publication extends Summary {
 export interface Settings {
   readonly url: string;
   readonly series: string;
-  /** Without it, the page does not verify the list. */
-  readonly publicKey?: string;
+  readonly publicKey: string;
 }
 
 /** The site tells its page more if it publishes the list itself. */

@@ -50,14 +50,11 @@ async function startLocal(): Promise<string> {
 async function startRemote(url: string): Promise<string> {
   if (list || keys || column)
     throw new Error("URL reads a list that is already published; leave out LIST, KEYS and COLUMN");
-  if (publicKey?.trim() === "") throw new Error("PUBLIC_KEY is empty; pass what `silhouettectl series keygen` printed");
-  const settings = { url, series: series || SERIES, ...(publicKey && { publicKey }) };
+  if (!publicKey?.trim()) throw new Error("URL needs PUBLIC_KEY; pass what `silhouettectl series keygen` printed");
+  const settings = { url, series: series || SERIES, publicKey };
   console.log(`Trying a lookup in ${settings.series} at ${url}...`);
   const { site, list: found } = await serveRemoteList(Number(port), settings);
-  const trust = found.verified
-    ? "signed with your key"
-    : "not verified; add PUBLIC_KEY=KEY, or the server can forge verdicts";
-  console.log(`The list ${found.round} is ${trust}.`);
+  console.log(`The list ${found.round} is signed with your key.`);
   return site.origin;
 }
 

@@ -82,7 +82,7 @@ async function openSeries(): Promise<Series> {
   const given = await settings;
   const { url, series: name, publicKey } = given;
   const client = await connect(url, { fetch: demoFetch, ...("day" in given && { timeoutMs: LOCAL_TIMEOUT_MS }) });
-  return client.series(name, publicKey === undefined ? {} : { publicKey });
+  return client.series(name, { publicKey });
 }
 
 async function check(key: string): Promise<void> {
@@ -105,11 +105,9 @@ async function check(key: string): Promise<void> {
   showRequests();
 }
 
-function showVerdict(key: string, { results: [result], verified, signedAt }: CheckedKeys, publicKey = ""): void {
+function showVerdict(key: string, { results: [result], signedAt }: CheckedKeys, publicKey: string): void {
   const time = signedAt?.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
-  const signature = verified
-    ? `✓ Signature checked with the key ${publicKey.slice(0, 8)}…\nSigned on ${time}`
-    : "Not verified: this page has no public key.";
+  const signature = `✓ Signature checked with the key ${publicKey.slice(0, 8)}…\nSigned on ${time}`;
   switch (result?.verdict) {
     case "listed": {
       const remark =
@@ -212,15 +210,13 @@ function describeLocalList({ file, keys }: LocalSettings): void {
 }
 
 /** Replaces those words if another server has the list, whose publisher and kind of key the site does not know. */
-function describeRemoteList({ url, series, publicKey }: Settings): void {
+function describeRemoteList({ url, series }: Settings): void {
   write({
     server: new URL(url).host,
     list: `the list “${series}”`,
     title: "Is it on the list?",
     label: "URL, name or other key",
   });
-  if (publicKey === undefined)
-    write({ forgery: "but without the publisher's key, this page cannot tell a forged verdict" });
   for (const id of ["suggestions", "publishing"]) element(id).hidden = true;
   input.placeholder = "";
 }

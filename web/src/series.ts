@@ -1,6 +1,6 @@
 /** Looks keys up in the newest list of a series. */
 
-import { checkExactly, checkOptions, readKeys } from "./arguments.js";
+import { checkExactly, checkOptions, invalidArgument, readKeys } from "./arguments.js";
 import { isListGone, SilhouetteError } from "./error.js";
 import { FieldReader, joinFields } from "./fields.js";
 import { Files } from "./files.js";
@@ -80,9 +80,11 @@ export class Series {
 
   /**
    * Gives each key its own result, all from the same list: listed, unlisted or invalid. The node sees how many keys there are,
-   * unless `exactly` hides that.
+   * unless `exactly` hides that. The series needs a `publicKey`, so that the list is neither forged nor expired.
    */
   async check(keys: Iterable<Key> & object, options: GetManyOptions = {}): Promise<CheckedKeys> {
+    if (this.#publicKeys.length === 0)
+      throw invalidArgument("check needs client.series(name, { publicKey }); read an unsigned list with get");
     return (await this.#call(keys, options, { isStrict: false })).checked;
   }
 

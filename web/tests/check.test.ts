@@ -117,10 +117,11 @@ test("listed, unlisted and invalid keys cause the same requests, and `exactly` h
   assert.equal(seen.size, 1);
 });
 
-test("in a list that is not hashed, every key is valid", async () => {
+test("without a public key there is no verdict, but a value", async () => {
   await node.publish("ordinary", ["#top\t"]);
-  const { results } = await (await testbed.open("ordinary", {})).check(["two words", "#top"]);
-  assert.deepEqual(results, [{ verdict: "unlisted" }, { verdict: "listed", matched: "#top", value: new Uint8Array() }]);
+  const series = await testbed.open("ordinary", {});
+  await assert.rejects(series.check(["#top"]), { reason: "INVALID_ARGUMENT", message: /publicKey/ });
+  assert.deepEqual((await series.getMany(["two words", "#top"])).values, [null, new Uint8Array()]);
 });
 
 test("a failure or a wrong argument is an error of the whole call, and never a result", async () => {

@@ -66,7 +66,7 @@ test("a list that is not open for download, or has over 32 MB, is queried", asyn
   await node.publish("huge", rows);
   // The first query shows the choice, and spares the test the others.
   proxy.handler = async ({ method }, forward) => (method === "Query" ? { status: 500, headers: CORS } : forward());
-  await assert.rejects((await testbed.open("huge", {})).check([], { exactly: 10_000 }), { reason: "FOREIGN" });
+  await assert.rejects((await testbed.open("huge", {})).getMany([], { exactly: 10_000 }), { reason: "FOREIGN" });
   assert.deepEqual(proxy.bodies(DOWNLOAD), []);
 });
 
@@ -147,7 +147,7 @@ test("a download that breaks off or falls silent continues where it was", async 
       return new Response(body, response);
     };
     const client = await connect(proxy.url, { fetch: interruptOnce, timeoutMs: 15_000 });
-    const checked = await client.series("sites").check(KEYS);
+    const checked = await client.series("sites", { publicKey: testbed.publicKey }).check(KEYS);
     assert.deepEqual([assertRight(checked), downloads], ["download", 2], fault);
     assert.ok(checked.bytesReceived < whole + 200, `${checked.bytesReceived} bytes instead of ${whole}`);
   }

@@ -61,20 +61,14 @@ test("the page checks a key at a mirror, and does not offer to publish", async (
   await page.screenshot({ path: "build/remote.png" });
 });
 
-test("without a public key, the program and the page say that verdicts are not verified", async (context) => {
-  const { "public-key": _, ...options } = valid;
-  const [page, printed] = await checkListedSite(context, options);
-  assert.match(printed, /not verified; add PUBLIC_KEY/);
-  assert.match(await page.locator("#result").innerText(), /^On the list.*Not verified/s);
-  assert.doesNotMatch(await page.locator("header").innerText(), /cannot forge/);
-});
-
 test("the page downloads a tiny list that is open for download, and still catches tampering", async (context) => {
   const open = new LocalNode();
   context.after(() => open.stop());
   await open.start("*", "--public-downloads=tiny");
-  await open.publish("tiny", ["phishing.example"], "--keys=domain");
-  const [page] = await checkListedSite(context, { url: `http://${open.webAddress}`, series: "tiny" });
+  const key = await open.createKey("tiny.key");
+  await open.publish("tiny", ["phishing.example"], "--keys=domain", "--sign-with=tiny.key");
+  const options = { url: `http://${open.webAddress}`, series: "tiny", "public-key": key };
+  const [page] = await checkListedSite(context, options);
   assert.match(await page.locator("#result").innerText(), /^On the list/);
   assert.match(await page.locator("#requests").innerText(), /DownloadEncoding/);
   await page.getByLabel("Tamper").check();
@@ -94,7 +88,7 @@ test("a mistake ends the program with an error that names the variable or settin
     [{ url: "" }, /add its address, such as URL=/],
     [{ series: "site" }, /\nSERIES must name/],
     [{ series: "two words" }, /\nSERIES must name/],
-    [{ "public-key": "" }, /PUBLIC_KEY is empty/],
+    [{ "public-key": "" }, /URL needs PUBLIC_KEY/],
     [{ "public-key": "sites.key" }, /\nPUBLIC_KEY must be/],
     [{ "public-key": await node.createKey("other.key") }, /another key.*\nPUBLIC_KEY must be/],
     [{ list: "hosts.txt" }, /leave out LIST/],

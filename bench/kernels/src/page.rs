@@ -13,7 +13,8 @@ use anyhow::{Context as _, Result};
 use crate::{
     parts::{
         AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DEFAULTS, DETAILS, DOMAINS,
-        ETCD, GIGABYTE, LARGE_LIST, MIRRORS, OKVS, PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
+        ETCD, GIGABYTE, INTERFACES, LARGE_LIST, MIRRORS, OKVS, PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN,
+        SIZING,
     },
     plot::{Bar, ratios},
     report::{Report, Row},
@@ -126,6 +127,7 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
         ("machines", list_machines(figures.rows())),
         (LARGE_LIST, tables::figures(&large_lists)),
         beside_peers(AGENT),
+        beside_peers(INTERFACES),
     ];
     method.extend([SCAN, CROWDS, READERS, RECOVERY].map(alone));
     fill(&root.join(METHOD_PAGE), &method)?;

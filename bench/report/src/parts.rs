@@ -46,7 +46,7 @@ pub const CAPACITY: &str = "capacity";
 pub const CORES: &str = "cores";
 
 /// The parts whose rows are kept in `bench/figures.json`.
-pub const PUBLISHED: [&str; 21] = [
+pub const PUBLISHED: [&str; 22] = [
     CHECKS,
     BROWSER,
     SIZING,
@@ -57,6 +57,7 @@ pub const PUBLISHED: [&str; 21] = [
     OKVS,
     PEERS,
     DEFAULTS,
+    INTERFACES,
     GIGABYTE,
     ETCD,
     BUSY_CLUSTER,

@@ -11,6 +11,9 @@ use silhouette_lists::Verdict;
 use super::{Edition, GetNewest, Series, read::Found};
 use crate::{Error, Method, Mode, Progress, Traffic, request::with_request_id};
 
+const NO_PUBLIC_KEY: &str = "check needs the publisher's public key, since a list could otherwise be forged or expired; open the \
+                             series with it (public_key= in Python, verified_by in Rust), or read an unsigned list with get";
+
 /// The result of [`Series::check`]. All verdicts come from one list.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -36,7 +39,7 @@ impl fmt::Debug for CheckedKeys {
 
 impl Series {
     /// Gives each key its own verdict from the newest list: listed, unlisted, or invalid if it is not a key of the list's kind.
-    /// Servers see the same requests whatever the verdicts are.
+    /// The series must be [verified](Series::verified_by). Servers see the same requests whatever the verdicts are.
     ///
     /// ```no_run
     /// use silhouette_client::lists::Verdict;
@@ -54,7 +57,7 @@ impl Series {
     /// ```
     ///
     /// # Errors
-    /// As [`Series::get_many`], except that an invalid key is not an error.
+    /// As [`Series::get_many`], except that an invalid key is not an error, and [`Error::InvalidArgument`] without a public key.
     pub fn check<'a, K: Into<Vec<u8>>>(&self, keys: impl IntoIterator<Item = K>) -> CheckKeys<'a> {
         CheckKeys(self.get_many(keys))
     }
@@ -88,6 +91,9 @@ impl<'a> IntoFuture for CheckKeys<'a> {
 
     fn into_future(mut self) -> Self::IntoFuture {
         with_request_id(async move {
+            if self.0.series.public_keys.is_empty() {
+                return Err(Error::InvalidArgument(NO_PUBLIC_KEY.to_owned()));
+            }
             let Found { edition, verdicts, cost } = self.0.find().await?;
             Ok(CheckedKeys { edition, verdicts, method: cost.method, traffic: cost.traffic })
         })

@@ -43,14 +43,13 @@ impl<'a, C, P> ListPublication<'a, C, P> {
         self
     }
 
-    /// Refuses a list with fewer entries. For an unhashed list, this replaces the rule of
-    /// [`downloaded`](Self::downloaded) about notices. For a hashed list, it replaces the default rules, which refuse a list if:
+    /// Refuses a list with fewer entries. This replaces the default rules, which refuse a list if:
     ///
-    /// - it is empty;
-    /// - it has three entries or fewer, and the list in service has a hundred or more;
-    /// - it has less than half the entries of a list in service with more than 1,024; or
+    /// - it has less than half the entries of a list in service with a hundred or more;
+    /// - it is hashed and empty, or over a tenth and more than three of a file's rows are bad;
     /// - one of [several sources](silhouette_lists::ListBuilder::begin_source) is empty, or has halved from a hundred entries
-    ///   or more and so lost at least 5 % of the list.
+    ///   or more and so lost at least 5 % of the list; or
+    /// - it is not hashed, and its keys are the lines of a web page, or of a feed such as a hosts file.
     pub fn min_keys(mut self, entries: u64) -> Self {
         self.options.min_keys = Some(entries);
         self

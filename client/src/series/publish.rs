@@ -14,7 +14,7 @@ use super::{
     pruning::{Successor, expiry_of, is_list},
     publication::ListOptions,
     replacing::{DEADLINE, list_spec, missing_memory, not_pruned, spec_within},
-    safeguards::{PROTECTED_ENTRIES, Shrinkage, Suspicion, check_min_keys, judge_keys},
+    safeguards::{PROTECTED_ENTRIES, check_min_keys, judge_keys},
 };
 use crate::{
     Error, Phase, Progress, Reason, Round, RoundSpec,
@@ -36,7 +36,7 @@ pub struct PublishedList {
     pub deleted: Vec<String>,
     /// What a hashed list costs its readers and nodes.
     pub cost: Option<ListCost>,
-    /// If a hashed list is suspiciously short: the rough number of entries in the list that it has replaced.
+    /// If a hashed list has halved, as `min_keys` allows: the rough number of entries in the list that it has replaced.
     pub shrunk_from: Option<u64>,
 }
 
@@ -47,11 +47,11 @@ pub type PublishList<'a> = ListPublication<'a, UnhashedContent, Progress>;
 pub struct UnhashedContent {
     chunks: Chunks,
     longest_key: u64,
-    suspicion: Option<Suspicion>,
+    /// Why readers would not find the keys.
+    suspicion: Option<String>,
     /// Lacks the options of every list, and the bounds on pairs and keys, which depend on the cluster's limits.
     spec: RoundSpec,
     may_be_empty: bool,
-    is_downloaded: bool,
 }
 
 impl Series {
@@ -94,7 +94,6 @@ impl Series {
             chunks: Chunks::of(pairs, self.client.network.settings().chunk_bytes),
             spec,
             may_be_empty: false,
-            is_downloaded: false,
         };
         PublishList::new(self, content)
     }
@@ -185,10 +184,8 @@ impl PublishList<'_> {
         self
     }
 
-    /// Says that the pairs come from a feed. Three pairs or fewer are then refused in place of a hundred or more, with
-    /// `LIST_TOO_SHORT`, since the feed has probably sent a notice instead of its list. The lines of an HTML page are refused too.
-    pub fn downloaded(mut self) -> Self {
-        self.content.is_downloaded = true;
+    /// Has no effect, since every list is checked as if it came from a feed.
+    pub fn downloaded(self) -> Self {
         self
     }
 
@@ -211,7 +208,7 @@ impl PublishList<'_> {
     fn prepare(&self) -> impl Future<Output = Result<(Vec<Round>, RoundSpec), Error>> + Send {
         // The callback is not `Sync`, so the future must not hold all of `self`.
         let (series, ListOptions { value_type, retention, min_keys, baseline }) = (&self.series, self.options);
-        let UnhashedContent { chunks, longest_key, suspicion, spec, may_be_empty, is_downloaded } = &self.content;
+        let UnhashedContent { chunks, longest_key, suspicion, spec, may_be_empty } = &self.content;
         async move {
             let Listing { rounds, limits, .. } = series.client.listing_before_start().await?;
             let (rounds, pairs) = (series.select(rounds), chunks.pairs());
@@ -221,25 +218,22 @@ impl PublishList<'_> {
             series.check_unmixed(&rounds, false)?;
             baseline.map_or(Ok(()), |baseline| baseline.check(&rounds))?;
             check_min_keys(pairs, min_keys)?;
-            let previous = rounds.iter().rfind(|round| round.is_readable_list());
-            if let Some(shrinkage) = previous.and_then(|list| Shrinkage::of(pairs, &list.id, rough_pairs(list)?)) {
-                if *is_downloaded && min_keys.is_none() && shrinkage.is_notice() {
-                    return Err(shrinkage.refusal());
-                }
-                let advice = if shrinkage.has_halved() {
-                    ". A series that is published with --keys refuses such a list"
-                } else {
-                    ""
-                };
-                series.client.network.warnings.add(&(shrinkage.warning(&series.name) + advice));
+            if let Some(previous) = rounds.iter().rfind(|round| round.is_readable_list()) {
+                // An empty list has been allowed expressly.
+                series.check_shrinkage(
+                    pairs,
+                    min_keys.or((pairs == 0).then_some(0)),
+                    &previous.id,
+                    rough_pairs(previous),
+                )?;
             }
             match suspicion {
-                Some(Suspicion::Serious(problem)) if *is_downloaded => {
-                    return Err(Error::InvalidArgument(format!("nothing was published: {problem}")));
+                Some(problem) if min_keys.is_none() => {
+                    let problem =
+                        format!("nothing was published: {problem}; to publish these keys as they are, give min_keys");
+                    return Err(Error::InvalidArgument(problem));
                 }
-                Some(Suspicion::Serious(problem) | Suspicion::Slight(problem)) => {
-                    series.client.network.warnings.add(problem);
-                }
+                Some(problem) => series.client.network.warnings.add(problem),
                 None => {}
             }
             series.warn_unless_verifiable(None);

@@ -103,8 +103,8 @@ impl PublishHashed<'_> {
         self
     }
 
-    /// Fails with `WRONG_SIGNER` unless the list is signed for this key, which the readers have. Without it, a signing key that
-    /// differs from that of the list in service causes only a warning.
+    /// Fails with `WRONG_SIGNER` unless the list is signed for this key, which the readers have. Without it, the signing key must
+    /// be that of the list in service, or one that this series [verifies by](Series::verified_by).
     pub fn public_key(mut self, key: PublicKey) -> Self {
         self.content.hashed.public_key = Some(key);
         self

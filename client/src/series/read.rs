@@ -162,7 +162,7 @@ struct Replies(Question, Vec<Delivery>);
 /// Looks up keys in a series; made by [`Series::get_many`], started by `.await`.
 #[must_use = "it looks up when it is awaited"]
 pub struct GetNewest<'a> {
-    series: Series,
+    pub(super) series: Series,
     keys: Vec<Vec<u8>>,
     exactly: Option<u32>,
     mode: Mode,

@@ -1,15 +1,11 @@
 //! Keeps an unattended job from replacing a good list, hashed or not, with an older one or with a failed download.
 
 use silhouette_lists::{PublicKey, SourceSize, is_html, suggest_flags};
-use silhouette_pir::okvs::MIN_CAPACITY;
 
 use super::{Series, replacing::in_service};
 use crate::{Error, Reason, Round, RoundUid};
 
-/// A feed that sends a notice instead of its list, such as "You have exceeded your limit", gives at most this many entries.
-const NOTICE_ENTRIES: u64 = 3;
-
-/// A notice never replaces a list of at least this many entries. Shorter lists may well shrink to a few.
+/// A list or source of at least this many entries must not halve. Shorter ones may well shrink to a few.
 pub(super) const PROTECTED_ENTRIES: u64 = 100;
 
 /// A source that has halved stops the publication only if it has lost this share of the whole list, since small feeds vary a lot.
@@ -28,6 +24,32 @@ impl Series {
     /// A slow download then cannot replace the list of a later run, or undo a rollback.
     pub async fn baseline(&self) -> Result<Baseline, Error> {
         Ok(Baseline::of(&self.rounds().await?))
+    }
+
+    /// Refuses a list that is less than half as long as the one in service, which has roughly `previous` entries. If the publisher has
+    /// its own minimum, it only warns, and returns that length.
+    pub(super) fn check_shrinkage(
+        &self,
+        entries: u64,
+        min_keys: Option<u64>,
+        previous_id: &str,
+        previous: Option<u64>,
+    ) -> Result<Option<u64>, Error> {
+        let Some(previous) = previous.filter(|previous| has_halved(*previous, entries)) else { return Ok(None) };
+        let sizes = format!("has {}, but {previous_id} has about {previous}", count(entries));
+        if min_keys.is_none() {
+            return Err(too_short(&format!(
+                "the list {sizes}, so its download may have been cut off, or the feed may have sent a notice; if the list is \
+                 complete, pass --min-keys {entries}"
+            )));
+        }
+        // A dry run warns too, and there a rollback would take a sound list out of service.
+        self.client.network.warnings.add(&format!(
+            "the new list {sizes}; a download may have failed, and once the list is published, `silhouettectl series rollback {}` \
+             brings the previous one back",
+            self.name
+        ));
+        Ok(Some(previous))
     }
 
     /// Warns if this series would refuse to read the list that it is about to publish.
@@ -68,57 +90,11 @@ impl Baseline {
     }
 }
 
-/// A new list that is suspiciously short beside the one in service.
-pub(super) struct Shrinkage<'a> {
-    entries: u64,
-    previous_id: &'a str,
-    /// Roughly.
-    previous: u64,
+const fn has_halved(before: u64, now: u64) -> bool {
+    before >= PROTECTED_ENTRIES && now < before.div_ceil(2)
 }
 
-impl<'a> Shrinkage<'a> {
-    /// `None` unless a long list has halved, or a short one has fallen to a tenth.
-    pub(super) fn of(entries: u64, previous_id: &'a str, previous: u64) -> Option<Self> {
-        let shrinkage = Self { entries, previous_id, previous };
-        (shrinkage.has_halved() || entries <= previous / 10).then_some(shrinkage)
-    }
-
-    pub(super) const fn has_halved(&self) -> bool {
-        self.previous > MIN_CAPACITY && self.entries < self.previous.div_ceil(2)
-    }
-
-    pub(super) const fn is_notice(&self) -> bool {
-        self.entries <= NOTICE_ENTRIES && self.previous >= PROTECTED_ENTRIES
-    }
-
-    pub(super) fn refusal(&self) -> Error {
-        let cause = if self.is_notice() {
-            "the feed may have sent a notice instead"
-        } else {
-            "its download may have been cut off"
-        };
-        too_short(&format!(
-            "the list {}, so {cause}; if the list is complete, pass --min-keys {}",
-            self.sizes(),
-            self.entries
-        ))
-    }
-
-    pub(super) fn warning(&self, series: &str) -> String {
-        // A dry run warns too, and there a rollback would take a sound list out of service.
-        format!(
-            "the new list {}; a download may have failed, and once the list is published, `silhouettectl series rollback \
-             {series}` brings the previous one back",
-            self.sizes()
-        )
-    }
-
-    fn sizes(&self) -> String {
-        format!("has {}, but {} has about {}", count(self.entries), self.previous_id, self.previous)
-    }
-}
-
-/// What is suspicious about the input of a list.
+/// What is suspicious about a source.
 pub(super) enum Suspicion {
     /// It is a reason to stop the publication.
     Serious(String),
@@ -140,7 +116,7 @@ pub(super) fn judge_source(source: &SourceSize<'_>, list_entries: u64) -> Option
              that it is complete"
         )));
     }
-    let before = previous.or(presumed).filter(|before| *before >= PROTECTED_ENTRIES && entries < before.div_ceil(2))?;
+    let before = previous.or(presumed).filter(|before| has_halved(*before, entries))?;
     let subject = if previous.is_some() { "" } else { "the source in its place " };
     let problem = format!(
         "{name} has {}, but {subject}had about {before} in the list in service, so its download may have been cut off",
@@ -151,17 +127,17 @@ pub(super) fn judge_source(source: &SourceSize<'_>, list_entries: u64) -> Option
     Some(if is_serious { Suspicion::Serious(problem) } else { Suspicion::Slight(problem) })
 }
 
-/// Notices if the keys of an unhashed list are the lines of a web page, or of a file that has more than a key in each line.
-pub(super) fn judge_keys(pairs: &[(Vec<u8>, Vec<u8>)]) -> Option<Suspicion> {
+/// Says so if the keys of an unhashed list are the lines of a web page, or of a file that has more than a key in each line.
+pub(super) fn judge_keys(pairs: &[(Vec<u8>, Vec<u8>)]) -> Option<String> {
     let (first, rest) = pairs.split_at(pairs.len().min(JUDGED_KEYS));
     let sample = first.iter().chain(&rest[rest.len().saturating_sub(JUDGED_KEYS)..]);
     let keys: Vec<_> = sample.map(|(key, value)| value.is_empty().then_some(&key[..])).collect::<Option<_>>()?;
     let text = keys.join(&b'\n');
     let text = String::from_utf8_lossy(&text);
     if is_html(&text) {
-        return Some(Suspicion::Serious("the input is an HTML page, not a list; check the download".to_owned()));
+        return Some("the input is an HTML page, not a list; check the download".to_owned());
     }
-    suggest_flags(&text).map(|advice| Suspicion::Slight(format!("{advice}; that is an option of publish_hashed")))
+    suggest_flags(&text).map(|advice| format!("{advice}; that is an option of publish_hashed"))
 }
 
 /// Fails if a list has fewer entries than its publisher demands.

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::KeyKind;
 
-/// For a file that is published without `--keys`: a warning if its lines are not keys as they stand, with the flags
+/// For a file that is published without `--keys`: says so if its lines are not keys as they stand, and names the flags
 /// that would read it.
 #[doc(hidden)]
 pub fn suggest_flags(text: &str) -> Option<String> {
@@ -19,7 +19,7 @@ pub fn suggest_flags(text: &str) -> Option<String> {
         let has_hosts = table.has_columns() && table.is_numbered() && table.key_column().is_some();
         has_hosts.then(|| format!("{} and --keys host", table.describe()))
     })?;
-    Some(format!("readers may not find the entries, since this looks like {advice}"))
+    Some(format!("readers would not find the entries, since this looks like {advice}"))
 }
 
 /// For a file whose lines are read as `text`: a warning if they seem to be more than keys.

@@ -30,6 +30,10 @@ const LINES_PER_OWN_RULE: u64 = 10;
 const LINES_PER_STRAY_RANGE: u64 = 100;
 /// A shorter file may still have this many, up to a tenth of its lines. The page `192.0.2.7/1` looks like a range.
 const FEW_STRAY_RANGES: u64 = 3;
+/// A source is not published if more than one in this many rows is bad. At 1 %, four submitted lines would stop a feed of 300.
+const ROWS_PER_BAD_ROW: u64 = 10;
+/// A short source may still have this many.
+const FEW_BAD_ROWS: u64 = 3;
 /// No bucket has room for a longer value beside its key and its proof.
 const MAX_VALUE_BYTES: usize = 65_000;
 /// URLs among `text` get a warning from one in this many keys on. Lists of passwords have a few.
@@ -164,7 +168,11 @@ impl<'a> Entries<'a> {
     /// The bytes of a row's value. If it is bad, this rejects the row.
     fn value(&mut self, source: Source<'_>, text: &str) -> Option<Vec<u8>> {
         let parsed = match (self.parse_value)(text) {
-            _ if self.is_damaged(text) => Err(Finding::NotUtf8),
+            // The key matters more than its note.
+            Ok(_) if self.is_damaged(text) => {
+                self.note(Finding::ValueNotUtf8, source);
+                Ok(Vec::new())
+            }
             Ok(value) if value.len() > MAX_VALUE_BYTES => Err(Finding::LongValue),
             Ok(value) => Ok(value),
             Err(problem) => {
@@ -278,6 +286,9 @@ impl<'a> Entries<'a> {
         let others = count(&Finding::OtherRule) + count(&Finding::PageRule);
         let valid = self.read.count + self.exceptions.count;
         let lines = valid + self.skipped.count;
+        if self.role == Role::Source && invalid > FEW_BAD_ROWS && invalid * ROWS_PER_BAD_ROW > valid + invalid {
+            self.builder.note_bad_rows(invalid, valid + invalid);
+        }
         if ranges > (lines / LINES_PER_STRAY_RANGE).max(FEW_STRAY_RANGES.min(lines / 10)) {
             Err(FileError::Ranges { count: ranges, example: findings.example(Finding::Range) })
         } else if invalid > valid || count(&Finding::NotAString) >= valid.max(1) {

@@ -37,6 +37,7 @@ pub(super) enum Finding {
     NotAString,
     InvalidValue,
     LongValue,
+    ValueNotUtf8,
     ExceptionInCell,
     Range,
     OtherRule,
@@ -101,7 +102,7 @@ impl Findings {
 }
 
 impl Finding {
-    /// What makes a row bad. Such a row is skipped, and only a file of mostly bad rows is refused.
+    /// What makes a row bad. Such a row is skipped, unless there are many.
     pub(super) const OF_BAD_ROWS: [Self; 7] = [
         Self::Invalid,
         Self::NotUtf8,
@@ -123,6 +124,7 @@ impl Finding {
                 }
             },
             Self::NotUtf8 => "skipped, since this is not valid UTF-8; save the file as UTF-8",
+            Self::ValueNotUtf8 => "listed without its value, which is not valid UTF-8; save the file as UTF-8",
             Self::LongLine => "skipped, since the line is longer than 1 MiB, or has over 65,536 fields",
             Self::OpenQuote => "skipped, since a quote is never closed",
             Self::NotAString => "skipped, since this item is not a valid string",

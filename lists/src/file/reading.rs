@@ -26,7 +26,7 @@ pub(super) fn read(
     on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
 ) -> Result<FileSummary, FileError> {
     let kind = entries.kind;
-    // Old lists have comments in Latin-1. A key or value with a replaced character is skipped.
+    // Old lists have comments in Latin-1. A key or value with a replaced character is left out.
     let mut text = TextReader::new(content, on_progress)?;
     let beginning = text.peek()?.to_owned();
     refuse_documents(&beginning).map_err(|error| match error {

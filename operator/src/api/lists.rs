@@ -93,8 +93,8 @@ pub struct ListEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub column: Option<String>,
-    /// Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, or less
-    /// than half as long as the list in service. If the nodes have lost that list, `status.lists[].minKeys` applies.
+    /// Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, has many bad rows,
+    /// or is less than half as long as a list in service with a hundred keys or more. If the nodes have lost that list, `status.lists[].minKeys` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_099_511_627_776_u64))]
     pub min_keys: Option<u64>,
@@ -108,7 +108,7 @@ pub struct ListEntry {
     #[schemars(length(min = 1, max = 253))]
     pub signing_key_secret_name: Option<String>,
     /// The public key that readers have. Jobs refuse a signing key that does not match it, so update this field when
-    /// you rotate the key. Default: Jobs accept any key, and a change causes a warning.
+    /// you rotate the key. Default: Jobs accept only the key of the list in service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub public_key: Option<String>,

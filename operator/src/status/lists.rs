@@ -161,11 +161,11 @@ fn remedy(cluster: &SilhouetteCluster, entry: &ListEntry, status: &ListStatus, f
         _ if !is_fresh && cluster.desired().is_ok_and(|desired| desired.paused) => "resume the operator".to_owned(),
         _ if entry.suspend == Some(true) => return (!is_fresh).then(|| "remove suspend to publish it".to_owned()),
         (_, Some(failure)) if failure.has_reason(Reason::WrongSigner.as_str()) => format!(
-            "put the right key into the Secret {secret} and {run}, or change publicKey once readers have the new key"
+            "put the right key into the Secret {secret} and {run}, or set publicKey to the new key once readers have it"
         ),
         (_, Some(failure)) if failure.has_reason(Reason::ListTooShort.as_str()) => {
             format!(
-                "if the source is complete, set minKeys to at most its number of keys; otherwise repair it and {run}"
+                "if the source is right, set minKeys to at most its number of valid keys; otherwise repair it and {run}"
             )
         }
         (_, Some(failure)) if failure.is_rate_limit() => "wait, or choose a schedule that the source allows".to_owned(),

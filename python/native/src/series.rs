@@ -42,7 +42,6 @@ struct ListOptions {
     retention: f64,
     small_hint: bool,
     allow_empty: bool,
-    downloaded: bool,
     min_keys: Option<u64>,
     baseline: Option<Baseline>,
 }
@@ -79,9 +78,6 @@ impl Series {
             }
             if options.allow_empty {
                 publish = publish.allow_empty();
-            }
-            if options.downloaded {
-                publish = publish.downloaded();
             }
             if let Some(least) = options.min_keys {
                 publish = publish.min_keys(least);

@@ -57,13 +57,10 @@ class ListOptions(TypedDict, total=False):
     """Whether to accept an empty list. By default it is refused, since it usually means that an export has failed."""
 
     downloaded: bool
-    """Whether the pairs come from a feed, and should be refused if they look like a failed download.
-
-    That applies to an HTML page, and to three pairs or fewer that would replace a hundred or more.
-    """
+    """Has no effect, since every list is checked as if it came from a feed."""
 
     min_keys: int
-    """The minimum number of pairs. A shorter list is refused. This replaces the size check of `downloaded`."""
+    """The minimum number of pairs. A shorter list is refused. It replaces the check for a list that has halved."""
 
     baseline: Baseline
     """The result of `Series.baseline`. Publishing fails if another list has gone into service since then."""
@@ -117,7 +114,7 @@ class _SeriesCalls:
     ) -> Future[Round]:
         _refuse_unknown(options, ListOptions)
         given = _values.pairs(pairs)
-        safeguards = {"allow_empty": False, "downloaded": False, "min_keys": None, "baseline": None}
+        safeguards = {"allow_empty": False, "min_keys": None, "baseline": None}
         complete = {"retention": math.inf, "small_hint": True, **safeguards, **options}
         return self._series.publish(_without_bare_keys(given), _values.value_type(value_type), complete, progress)
 
@@ -199,7 +196,7 @@ class Series(_SeriesCalls):
         Args:
             pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples.
             value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
-            **options: `retention` in seconds, `small_hint`, `allow_empty`, `downloaded`, `min_keys` and `baseline`.
+            **options: `retention` in seconds, `small_hint`, `allow_empty`, `min_keys` and `baseline`.
                 `ListOptions` describes them.
         """
         progress = Progress()
@@ -237,10 +234,11 @@ class Series(_SeriesCalls):
         Raises:
             InvalidArgumentError: The file is not a list of the kind that `keys` names.
             InvalidKeyError: An entry is not of that kind. In a file, such lines are skipped with a warning instead.
-            ListTooShortError: The list looks like a failed download, or has fewer entries than `min_keys`.
+            ListTooShortError: The list has halved, has many bad rows, or has fewer entries than `min_keys`.
             ListNotSignedError: The list in service is signed, and this one would not be.
-            SilhouetteError: The signing key does not match `public_key` (`WRONG_SIGNER`), this machine's clock
-                disagrees with the node's (`WRONG_CLOCK`), or another publisher came first (`LIST_REPLACED`).
+            SilhouetteError: The signing key is not that of `public_key`, or else of the list in service
+                (`WRONG_SIGNER`), this machine's clock disagrees with the node's (`WRONG_CLOCK`), or another publisher
+                came first (`LIST_REPLACED`).
             OSError: The file cannot be read, or the temporary files cannot be written.
 
         >>> from silhouette_client import SigningKey, connect
@@ -308,6 +306,9 @@ class Series(_SeriesCalls):
         mode: Mode | None = None,
     ) -> CheckedKeys:
         """Checks keys against the newest list, and gives each its own result: `Listed`, `Unlisted` or `Invalid`.
+
+        The series needs a `public_key`, so that the list is neither forged nor expired. For an unsigned list, use
+        `get_many`.
 
         A key is invalid if it is not the kind of key that the hashed list holds, such as a URL in quotes or a hash of
         the wrong length. Servers cannot tell that a key was invalid. Using a result as a boolean raises `TypeError`, so

@@ -48,13 +48,16 @@ async fn in_an_outage_only_a_verified_copy_answers_and_its_mark_goes_when_the_se
     let verified = provider.reader(client.clone())?.mode(Mode::Download);
     let unverified = client.clone().build()?.series(SERIES).mode(Mode::Download);
     let querying = provider.querying_reader(client)?;
-    for series in [&verified, &unverified, &querying] {
+    unverified.get(hash(7)).await?;
+    for series in [&verified, &querying] {
         ensure!(!check(series).await?.edition.possibly_old, "the list is marked before the outage");
     }
     let [unverified, querying] = [unverified, querying].map(|series| series.deadline(OUTAGE_DEADLINE));
     let only_the_verified_copy_answers = async || {
+        let without_a_key =
+            async { unverified.get(hash(7)).await.err().and_then(|error| error.known_reason()).context("it reads") };
         let (first, second, ()) =
-            tokio::try_join!(failure(&unverified), failure(&querying), answers_with_the_mark(&verified))?;
+            tokio::try_join!(without_a_key, failure(&querying), answers_with_the_mark(&verified))?;
         for reason in [first, second] {
             ensure!(matches!(reason, Reason::TimedOut | Reason::Unreachable), "{reason:?}");
         }

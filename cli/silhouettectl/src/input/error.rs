@@ -66,14 +66,21 @@ pub(crate) enum InputError {
         /// The file, or standard input.
         source_name: String,
     },
-    /// The content is malformed as pairs, but may be readable as a hashed list.
-    #[error("{cause}; {remedy}")]
-    NeedsKeys {
-        /// What is wrong with the pairs.
-        cause: Box<Self>,
-        /// The flags to use.
-        remedy: String,
+    /// The content has the form of a feed, which only a hashed list reads.
+    #[error(
+        "{source_name}: {advice}; to publish the file as it is, give --format lines for whole lines, or its other --format"
+    )]
+    Feed {
+        /// The file, or standard input.
+        source_name: String,
+        /// The form, and the flags that read it.
+        advice: String,
     },
+    /// The content is malformed as pairs, but may be readable as a hashed list.
+    #[error(
+        "{0}; if each whole line is a key, use --keys text; to choose the columns of a table, add --column KEY[,VALUE] to that"
+    )]
+    NeedsKeys(Box<Self>),
 }
 
 impl InputError {

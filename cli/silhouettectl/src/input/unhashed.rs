@@ -1,4 +1,4 @@
-//! Reads a list for `series publish` without `--keys`, and points to that flag where it would read the file better.
+//! Reads a list for `series publish` without `--keys`, and refuses a file that needs that flag.
 
 use silhouette_client::lists::{is_html, suggest_flags};
 use silhouette_text::decode;
@@ -10,10 +10,6 @@ use super::{
     whole::Content,
 };
 use crate::value_type::ValueType;
-
-/// The remedy for a file that is neither keys nor pairs, and has no known form.
-const OTHER_READINGS: &str = "if each whole line is a key, use --keys text; to choose the columns of a table, add \
-                              --column KEY[,VALUE] to that";
 
 /// The warning about lines such as `+1 2025550100`.
 const SPLIT_AT_SPACES: &str =
@@ -30,19 +26,20 @@ impl InputFile<'_> {
         if self.layout.format.is_none() && is_html(&text) {
             return Err(InputError::Html { source_name: source.to_string() });
         }
-        let suggestion = suggest_flags(&text);
+        if let Some(advice) = suggest_flags(&text).filter(|_| self.layout.format.is_none()) {
+            return Err(InputError::Feed { source_name: source.to_string(), advice });
+        }
         match self.publication(content, value_type.unwrap_or_default(), value_type.is_none()) {
             Ok(mut publication) => {
-                let is_split = value_type.is_none() && publication.form == Some(SEPARATED_BY_SPACES);
-                let warning = suggestion.or_else(|| is_split.then(|| SPLIT_AT_SPACES.to_owned()));
-                publication.warnings.extend(warning.map(|warning| format!("{source}: {warning}")));
+                if value_type.is_none() && publication.form == Some(SEPARATED_BY_SPACES) {
+                    publication.warnings.push(format!("{source}: {SPLIT_AT_SPACES}"));
+                }
                 // Unlike a round, a list can be replaced.
                 publication.warnings.extend(publication.suspected_header.take());
                 Ok(publication)
             }
-            Err(error @ InputError::Malformed { .. }) if suggestion.is_some() || !error.is_about_a_value() => {
-                let remedy = suggestion.unwrap_or_else(|| OTHER_READINGS.to_owned());
-                Err(InputError::NeedsKeys { cause: Box::new(error), remedy })
+            Err(error @ InputError::Malformed { .. }) if !error.is_about_a_value() => {
+                Err(InputError::NeedsKeys(error.into()))
             }
             Err(error) => Err(error),
         }

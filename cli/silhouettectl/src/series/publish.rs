@@ -52,9 +52,9 @@ With --keys, the list is hashed. Feeds are then read in their usual formats,
 readers find keys however they spell them, and the list can be signed. All lists
 of a series must be hashed, or none. Repeat every option each time you publish.
 
-A file that is empty, mostly invalid or less than half as long as the list in
-service is refused. Each source is checked separately, and if one fails, nothing
-is published.
+A file that is empty, has many bad rows, or is less than half as long as the
+list in service is refused. Each source is checked separately, and if one fails,
+nothing is published.
 
 Each file is read once. A long list's hashes are kept in TMPDIR, at 16 bytes per
 key, and a list that exceeds one round is published in parts.
@@ -180,7 +180,6 @@ impl Publish {
         let reading = async {
             let mut secrets = Secrets::default();
             let body = self.start_download(session, source, &mut secrets).await?;
-            let is_downloaded = body.is_some();
             let downloaded = OptionFuture::from(body.map(|body| body.into_content(session.terminal))).await;
             let downloaded = downloaded.transpose().map_err(|cause| from.unreadable(io::Error::other(cause)))?;
             let capacity = async {
@@ -204,9 +203,9 @@ impl Publish {
                 let consequence = format!("{from} is empty, so readers will find no key in series {}", self.name);
                 session.confirm("publishing an empty list", &consequence).await?;
             }
-            Ok((publication, is_downloaded))
+            Ok(publication)
         };
-        let ((publication, is_downloaded), baseline) = with_baseline(&series, reading).await?;
+        let (publication, baseline) = with_baseline(&series, reading).await?;
         let pairs = publication.pairs.len() as u64;
 
         let value_type = self.value_type.unwrap_or_default();
@@ -214,9 +213,6 @@ impl Publish {
             series.publish(publication.pairs.iter()).allow_empty().already_judged().value_type(value_type);
         drop(publication);
         publish = publish.retention(self.retention).baseline(baseline);
-        if is_downloaded {
-            publish = publish.downloaded();
-        }
         if let Some(least) = self.min_keys {
             publish = publish.min_keys(least);
         }

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use humantime::{format_duration, format_rfc3339_seconds};
-use silhouette_lists::{List, Manifest, Signature};
+use silhouette_lists::{List, Manifest, PublicKey, Signature};
 use silhouette_pir::okvs::MIN_CAPACITY;
 
 use super::{PublishHashed, Publisher};
@@ -11,7 +11,7 @@ use crate::{
     Error, HashedList, Reason, Round, ValueType,
     series::{
         hashed::unix_ms,
-        safeguards::{Shrinkage, Suspicion, check_min_keys, judge_source, too_short},
+        safeguards::{Suspicion, check_min_keys, judge_source, too_short},
     },
 };
 
@@ -110,13 +110,7 @@ impl Publisher {
         let previous = HashedList::of(manifest);
         let previous_entries =
             manifest.rough_entries().or(Some(previous.entries).filter(|bound| *bound > MIN_CAPACITY));
-        let shrinkage = previous_entries.and_then(|previous| Shrinkage::of(entries, id, previous));
-        if let Some(shrinkage) = &shrinkage {
-            if self.options.min_keys.is_none() && (shrinkage.has_halved() || shrinkage.is_notice()) {
-                return Err(shrinkage.refusal());
-            }
-            self.warn(&shrinkage.warning(&self.series.name));
-        }
+        let shrunk_from = self.series.check_shrinkage(entries, self.options.min_keys, id, previous_entries)?;
         match (previous.signature, &self.hashed.key) {
             (Some(_), None) => {
                 let problem = format!(
@@ -126,10 +120,9 @@ impl Publisher {
                 );
                 return Err(Error::precondition(Reason::ListNotSigned, problem));
             }
-            (Some(signature), Some(key)) if signature.signer != key.public_key() => self.warn(&format!(
-                "{id} is signed with another key; readers will refuse the new list unless they have the public key {}",
-                key.public_key()
-            )),
+            (Some(signature), Some(key)) if signature.signer != key.public_key() => {
+                self.check_new_signer(id, key.public_key())?;
+            }
             _ => {}
         }
         if previous.signature.is_some_and(|signature| signature.signed_at > SystemTime::now()) {
@@ -142,12 +135,32 @@ impl Publisher {
         if old != new {
             self.warn(&format!("the keys of {id} are of the kind {old}, but the new ones are {new}"));
         }
-        Ok(shrinkage.and(previous_entries))
+        Ok(shrunk_from)
+    }
+
+    /// Refuses another signer than that of the list in service, unless the publisher has named its public key.
+    fn check_new_signer(&self, previous_id: &str, signer: PublicKey) -> Result<(), Error> {
+        let problem = format!(
+            "{previous_id} is signed with another key; readers will refuse the new list unless they have the public key {signer}"
+        );
+        if self.hashed.public_key.is_none() && !self.series.public_keys.contains(&signer) {
+            let problem = format!(
+                "nothing was published: {problem}; sign with the right key, or confirm the new one with --public-key"
+            );
+            return Err(Error::precondition(Reason::WrongSigner, problem));
+        }
+        self.warn(&problem);
+        Ok(())
     }
 
     /// Refuses a list of which one source looks like a failed download, although the others may hide that in the total.
     fn check_sources(&self, list: &List, manifest: Option<&Manifest>) -> Result<(), Error> {
         let (key, entries) = (self.hashed.key.as_ref(), list.summary().entries);
+        if let Some(problem) = list.too_many_bad_rows().filter(|_| self.options.min_keys.is_none()) {
+            return Err(too_short(&format!(
+                "{problem}; check the download, or publish the rest with --min-keys {entries}"
+            )));
+        }
         for source in list.source_sizes(manifest, key) {
             match judge_source(&source, entries) {
                 Some(Suspicion::Serious(problem)) if self.options.min_keys.is_none() => {

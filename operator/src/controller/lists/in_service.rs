@@ -14,8 +14,7 @@ use crate::{
 /// What `entries` shows for all shorter lists.
 const SHORT_LIST_ENTRIES: u64 = 1024;
 
-/// `silhouettectl` does not let a feed's notice, which gives at most three entries, replace a list of a hundred.
-const NOTICE_ENTRIES: u64 = 3;
+/// `silhouettectl` lets shorter lists halve.
 const PROTECTED_ENTRIES: u32 = 100;
 
 /// The lists in service; `None` if no leader answers, and a disk may still have them.
@@ -70,7 +69,7 @@ fn min_keys(entries: u64, rough_entries: u32) -> Option<u64> {
     if entries > SHORT_LIST_ENTRIES {
         return Some(entries.div_ceil(2));
     }
-    (rough_entries >= PROTECTED_ENTRIES).then_some(NOTICE_ENTRIES + 1)
+    (rough_entries >= PROTECTED_ENTRIES).then_some(rough_entries.div_ceil(2).into())
 }
 
 pub(super) fn is_served(list: &v1::ListStatus) -> bool {
@@ -130,7 +129,7 @@ mod tests {
 
     #[test]
     fn a_short_list_does_not_count_as_one_of_1024_entries() {
-        assert_eq!([0, 90, 300].map(|rough| min_keys(1024, rough)), [None, None, Some(4)]);
+        assert_eq!([0, 90, 300].map(|rough| min_keys(1024, rough)), [None, None, Some(150)]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use silhouette_client::lists::SigningKey;
-use silhouette_harness::binaries::Version;
+use silhouette_harness::{binaries::Version, waiting::eventually};
 use silhouette_operator::api::SilhouetteCluster;
 
 use super::{Fixture, NAME, SECRET, SELDOM, Source};
@@ -108,7 +108,20 @@ async fn another_signer_is_refused_with_a_public_key_and_reported_without_one() 
     let other = fixture.replace_key(&source).await?;
     let sign = format!("--sign-with={}", fixture.mounted().join("signing.key").display());
     fixture
-        .control(NAME, &["series", "publish", "blocklist", "--keys=domain", &sign, "--from", &source.origin])
+        .control(
+            NAME,
+            &[
+                "series",
+                "publish",
+                "blocklist",
+                "--keys=domain",
+                &sign,
+                "--public-key",
+                &other,
+                "--from",
+                &source.origin,
+            ],
+        )
         .await?;
     fixture.until_reported("ListsFresh", "WrongSigner", &other).await?;
     fixture.until_event("ListSignerChanged").await?;
@@ -122,10 +135,17 @@ async fn another_signer_is_refused_with_a_public_key_and_reported_without_one() 
     list["publicKey"] = Value::Null;
     fixture.set_lists(&[&list]).await?;
     fixture.run_next_pod().await?;
+    eventually("the status names the new key", async || {
+        let status = fixture.list_status().await?;
+        ensure!(status.last_failure.as_ref().is_some_and(|failure| failure.message.contains(&third)), "{status:?}");
+        Ok(())
+    })
+    .await?;
+
+    list["publicKey"] = third.into();
+    fixture.set_lists(&[&list]).await?;
+    fixture.run_next_pod().await?;
     fixture.until_reported("ListsFresh", "Fresh", "").await?;
-    fixture.until_event("ListWarning").await?;
-    let status = fixture.list_status().await?;
-    ensure!(status.warnings.concat().contains(&third) && status.signer_change_time.is_some(), "{status:?}");
     fixture.passed();
     Ok(())
 }

@@ -58,6 +58,12 @@ impl Job {
         Ok(Self { key_file: Some(create_key(&folder.join("wrong.key"))?.0), ..self })
     }
 
+    /// The same job with a new signing key, and with a `--public-key` that confirms it.
+    pub(super) fn with_confirmed_wrong_key(self, folder: &Path) -> Result<Self> {
+        let (file, public_key) = create_key(&folder.join("wrong.key"))?;
+        Ok(Self { key_file: Some(file), public_key: Some(public_key), ..self })
+    }
+
     /// The same job without `--public-key`.
     pub(super) fn unpinned(self) -> Self {
         Self { public_key: None, ..self }

@@ -140,7 +140,9 @@ impl Year {
     }
 
     async fn sign_with_wrong_key(&mut self, edition: Edition) -> Result<()> {
-        let job = self.job.clone().with_wrong_key(self.cluster.folder())?.unpinned();
+        let unpinned = self.job.clone().with_wrong_key(self.cluster.folder())?.unpinned();
+        self.refuses(unpinned, Answer::Whole(edition), "WRONG_SIGNER").await?;
+        let job = self.job.clone().with_confirmed_wrong_key(self.cluster.folder())?;
         self.model.change(Truth::WronglySigned(edition), succeeds(&job, edition)).await?;
         self.notice_and_publish(self.model.new_edition()).await
     }

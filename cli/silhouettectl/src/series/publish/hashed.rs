@@ -26,7 +26,7 @@ pub(super) struct Hashing {
     /// Sign the list with the key in this file, from `series keygen`
     #[arg(long, value_name = "FILE", requires = "keys")]
     sign_with: Option<PathBuf>,
-    /// The public key that readers have; refuse to sign with any other key. Give it in every scheduled job
+    /// The public key that readers have; refuse to sign with any other key. Give it to change the key, and in every scheduled job
     #[arg(long, value_name = "KEY", allow_hyphen_values = true, requires_all = ["keys", "sign_with"])]
     #[arg(env = "SILHOUETTECTL_PUBLISH_PUBLIC_KEY", hide_env_values = true)]
     public_key: Option<String>,

@@ -11,7 +11,7 @@ use crate::{
     errors::raise,
     rounds::{DataClass, Name, Spec, Timeout, seconds},
     series::{Series, parse_public_key},
-    values::{Listing, Values, encode_keys, encode_pairs, is_row_type, named_type},
+    values::{Listing, Pairs, Values, encode_keys, encode_pairs, is_row_type, named_type},
 };
 
 /// A client and its settings.
@@ -166,6 +166,25 @@ impl Client {
                 log_warning("silhouette_client", &warning);
             }
             Ok::<_, Error>(DataClass(ready))
+        })
+    }
+
+    /// Starts a round, publishes encoded pairs to it, and waits for it, in as few round trips as possible.
+    fn exchange<'py>(
+        &self,
+        py: Python<'py>,
+        id: String,
+        spec: Spec,
+        worker: String,
+        pairs: &Bound<'py, PyAny>,
+        downloads: bool,
+    ) -> Started<'py> {
+        let (client, Pairs(pairs, _)) = (self.connection()?, encode_pairs(pairs, Some(ValueType::Bytes))?);
+        start(py, async move {
+            let publish = client.start_and_publish(id, &spec.0, worker, pairs);
+            let wait = client.wait(logging_wait_for_room(&client, publish).await?.round);
+            let wait = wait.on_long_wait(|sentence| log_warning("silhouette_client", sentence));
+            if downloads { wait.and_download() } else { wait }.await.map(DataClass)
         })
     }
 

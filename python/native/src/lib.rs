@@ -29,6 +29,7 @@ mod _native {
         },
         lists::{Draft, Entries, SigningKey},
         series::{Baseline, Series, check_signer},
+        values::encode_publication,
     };
 
     #[pymodule_export]

@@ -13,7 +13,7 @@ reader needs only a server's address, the name of the series and the publisher's
 (['listed', 'unlisted'], True)
 
 Start with `connect`, or with `connect_async` if you use asyncio. `Series` has the methods for lists. Workers can also
-exchange keys and values in rounds, as `Client.start_round` shows.
+exchange keys and values in rounds, as `Client.start_round` shows. `Steps` runs a computation of many rounds.
 """
 
 from ._native import VERSION, Baseline
@@ -34,6 +34,7 @@ from .errors import (
     RoundGoneError,
     SilhouetteError,
     SilhouetteWarning,
+    StepsError,
     TimedOutError,
     UnreachableError,
 )
@@ -42,6 +43,7 @@ from .node import LocalNode
 from .results import CheckedKeys, Invalid, KeyResult, Listed, SeriesValues, Unlisted
 from .rounds import HashedList, Published, Round, RoundSpec
 from .series import AsyncSeries, Series
+from .steps import Steps
 
 __version__ = VERSION
 
@@ -78,6 +80,8 @@ __all__ = [
     "SilhouetteError",
     "SilhouetteWarning",
     "Source",
+    "Steps",
+    "StepsError",
     "Tally",
     "TimedOutError",
     "Unlisted",

@@ -56,6 +56,9 @@ class Client:
     def wait(
         self, round: Round | str, timeout: float | None = None, progress: Progress | None = None
     ) -> Future[Round]: ...
+    def exchange(
+        self, id: str, spec: RoundSpec, worker: str, pairs: Iterable[tuple[bytes, bytes]], downloads: bool
+    ) -> Future[Round]: ...
     def publish(
         self,
         round: Round | str,
@@ -75,6 +78,10 @@ class Client:
         mode: Mode,
         progress: Progress | None,
     ) -> Found: ...
+
+def encode_publication(
+    pairs: Iterable[tuple[Hashable, Any]], value_type: StoredType | None, recorded: StoredType | None
+) -> list[tuple[bytes, bytes]]: ...
 
 @final
 class SigningKey:

@@ -98,6 +98,17 @@ class ListTooShortError(SilhouetteError):
     """
 
 
+class StepsError(SilhouetteError):
+    """A run of `Steps` cannot start or continue safely. docs/guides/own-computation.md lists the reasons."""
+
+
+def steps_error(reason: str, message: str) -> StepsError:
+    """Returns an error with this reason."""
+    error = StepsError(message)
+    error.reason = reason
+    return error
+
+
 class SilhouetteWarning(UserWarning):
     """A call succeeded, but something about it needs attention. A client issues each warning once.
 

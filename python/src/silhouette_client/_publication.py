@@ -1,0 +1,46 @@
+"""Encodes pairs, and finds the mistakes for which a node would refuse them, before they are saved."""
+
+from collections.abc import Hashable, Iterable
+from typing import Any, TypeAlias, cast
+
+from . import _values
+from ._native import encode_publication
+from ._values import Items, Key, StoredType
+from .rounds import RoundSpec, _LeftOut, row_type
+
+StepPairs: TypeAlias = Items[Hashable, Any] | Iterable[tuple[Key, Any]]
+"""Keys, each with a value or a row of numbers."""
+
+DEFAULT_LIMIT_BYTES = 1024
+"""The longest key, and the longest value in a round without bounds, under a cluster's default limits."""
+
+
+def encode_checked(pairs: StepPairs, spec: RoundSpec) -> list[tuple[bytes, bytes]]:
+    """Returns the bytes to publish. Errors show no key or value, since those may be secret."""
+    listed: Iterable[tuple[Hashable, Any]]
+    listed = given = list(_values.pairs(pairs))
+    recorded = cast(StoredType | None, spec.value_type)
+    kind: StoredType | None = None
+    if given and isinstance(given[0], tuple) and not isinstance(given[0][-1], bytes):
+        if (row := row_type(spec)) is not None:
+            listed, kind = _values.columns([cast(Any, key) for key, _ in given], [each for _, each in given], row)
+        elif recorded == "f64":
+            kind = recorded  # So that 0 may stand beside 0.5.
+    encoded = encode_publication(listed, kind, recorded)
+
+    keys, lengths = {key for key, _ in encoded}, {len(value) for _, value in encoded}
+    if len(keys) < len(encoded):
+        raise ValueError("a key occurs twice in the pairs")
+    if spec.max_pairs is not None and len(encoded) > spec.max_pairs:
+        raise ValueError(f"there are more pairs than the spec's max_pairs of {spec.max_pairs}")
+    longest_key = spec.max_key_bytes or DEFAULT_LIMIT_BYTES
+    if b"" in keys or max(map(len, keys), default=0) > longest_key:
+        raise ValueError(f"a key is empty, or has more than {longest_key} bytes; see max_key_bytes in the spec")
+    if spec.fixed_value_bytes is not None:
+        if lengths - {spec.fixed_value_bytes}:
+            raise ValueError(f"a value does not have the {spec.fixed_value_bytes} bytes that the spec requires")
+    else:
+        is_open = spec.max_pairs is None and isinstance(spec.max_value_bytes, _LeftOut)
+        if max(lengths, default=0) > (longest := DEFAULT_LIMIT_BYTES if is_open else spec.max_value_bytes):
+            raise ValueError(f"a value has more than {longest} bytes; raise max_value_bytes in the spec")
+    return encoded

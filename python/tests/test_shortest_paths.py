@@ -50,13 +50,7 @@ class Team:
 
     def start(self, worker: int, *arguments: str) -> subprocess.Popen[str]:
         """Starts a worker on `edges.txt`. Later arguments override the usual ones."""
-        usual = [
-            "--run=paths/1",
-            f"--worker={worker}",
-            f"--workers={WORKERS}",
-            "--vertices=100",
-            "--secret-file=secret",
-        ]
+        usual = ["--run=paths/1", f"--worker={worker}", f"--workers={WORKERS}", "--vertices=100"]
         variables = {"ENDPOINTS": self.endpoint, "CACERT": "certs/ca.crt", "TOKEN_FILE": f"pod-{worker}.token"}
         process = subprocess.Popen(
             [sys.executable, "-W", "error", PROGRAM, "edges.txt", *usual, *arguments],
@@ -94,7 +88,6 @@ def team(tmp_path: Path) -> Iterator[Team]:
     rules.write_text(text.replace("grants: []", GRANTS))
     for worker in range(WORKERS):
         (tmp_path / f"pod-{worker}.token").write_text(pod_token(key, worker))
-    (tmp_path / "secret").write_bytes(os.urandom(32))
     with running_node(tmp_path, "--dev", "--tls-dir", str(rules.parent)) as endpoint, ExitStack() as processes:
         yield Team(tmp_path, endpoint, processes)
 
@@ -130,55 +123,45 @@ def test_a_long_run_stays_within_its_share_and_survives_the_restart_of_each_work
         assert any(f"step {5 * index + 4}," in line for line in log)
         workers[index].kill()
         workers[index].wait()
-        workers[index] = team.start(index)
+        workers[index] = team.start(index, "--resume")
     assert distances(workers) == nx.single_source_shortest_path_length(graph, 0)
     with team.client() as client:
-        assert [round.id for round in client.list_rounds()] == ["paths/1/step-45", "paths/1/step-46"]
+        assert [round.id for round in client.list_rounds()] == [
+            f"paths/1/step-{step}{kind}" for step in (46, 47) for kind in ("-public", "")
+        ]
 
 
 def test_a_finished_run_repeats_its_results_and_refuses_other_input(team: Team) -> None:
     graph = nx.cycle_graph(12)
-    team.write(graph)
+    # The edges as a spreadsheet would save them.
+    (team.folder / "edges.txt").write_text("\ufeff# A ring\r\n" + "".join(f"{v},{u}\r\n" for u, v in graph.edges))
     expected = nx.single_source_shortest_path_length(graph, 0)
     assert distances(team.run()) == expected
-    # The same edges, as another program would save them.
-    (team.folder / "edges.txt").write_text("\ufeff# A ring\r\n" + "".join(f"{v},{u}\r\n" for u, v in graph.edges))
-    assert distances(team.run()) == expected
+    assert distances(team.run("--resume")) == expected
 
-    failed = [*team.run("--source=1"), *team.run("--vertices=99")]
-    assert all(error_of(worker).endswith("give this run a new name with --run") for worker in failed)
+    assert "continue it with --resume" in error_of(team.start(0))
+    assert "other settings (source: 0 and 1)" in error_of(team.start(0, "--resume", "--source=1"))
+    assert "max_pairs" in error_of(team.start(0, "--resume", "--vertices=99"))
     graph.add_edge(0, 6)
     team.write(graph)
-    assert all(error_of(worker).endswith("give this run a new name with --run") for worker in team.run())
+    assert "other inputs" in error_of(team.start(0, "--resume"))
     assert distances(team.run("--run=paths/2")) == nx.single_source_shortest_path_length(graph, 0)
-
-
-def test_the_fingerprint_cannot_be_computed_without_the_secret(team: Team) -> None:
-    team.write(nx.path_graph(3))
-    distances(team.run())
-    # This is all that a node could do to test a guess, and it fails although the guess is right.
-    (team.folder / "secret").write_bytes(os.urandom(32))
-    assert "or another secret" in error_of(team.start(0))
-    (team.folder / "secret").write_bytes(b"")
-    assert "at least 16 random bytes" in error_of(team.start(0, "--run=paths/2"))
 
 
 def test_workers_that_disagree_on_the_source_fail(team: Team) -> None:
     team.write(nx.path_graph(3))
     workers = [team.start(worker, f"--source={worker % 2}") for worker in range(WORKERS)]
-    assert all("disagree on --source" in error_of(worker) for worker in workers)
+    assert all("different settings (source: " in error_of(worker) for worker in workers)
 
 
 def test_a_wrong_bound_is_reported_with_its_flag(team: Team) -> None:
     team.write(nx.star_graph(5))
     assert error_of(team.start(0, "--lookups=2")).endswith("have 6 neighbours; raise --lookups")
-    assert error_of(team.start(0, "--vertices=5")).endswith(
-        "line 5: expected two numbers less than --vertices, not '0 5'"
-    )
+    assert error_of(team.start(0, "--vertices=5")).endswith("line 5: expected two numbers less than --vertices")
 
 
 def test_the_guide_runs_four_workers(endpoint: str, tmp_path: Path) -> None:
-    section = (ROOT / "docs/guides/own-computation.md").read_text().split("### Run four workers")[1]
+    section = (ROOT / "docs/guides/own-computation.md").read_text().split("## Shortest paths")[1]
     commands = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)[0]
     for folder in ("deploy", "graph"):
         (tmp_path / folder).symlink_to(ROOT / folder)

@@ -14,8 +14,8 @@
     rounds: [paths/*]
     memory: 512Mi
     openRounds: 4
-# A worker may not delete rounds, but a coordinator may. A coordinator can also start rounds, so this rule needs the same share:
-# without it, the account would have no limit.
+# The first worker deletes old steps, which needs the role coordinator. A coordinator can also start rounds, so this rule needs
+# the same share: without it, the account would have no limit.
 - op: add
   path: /spec/access/-
   value:

@@ -1,7 +1,18 @@
 # Four workers of shortest_paths.py, for the cluster demo in the namespace graphs. They need the rules of access.yaml, and the
-# ConfigMap and the Secret that docs/guides/own-computation.md creates.
+# ConfigMap that docs/guides/own-computation.md creates.
 #
 # Without TLS, leave out the volume credentials and the variables that use it.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: shortest-paths
+spec:
+  # Each worker saves its latest step here. An emptyDir would be lost with its pod, and the run with it.
+  # Add storageClassName if Kubernetes has no default class.
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 1Gi}
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -22,10 +33,22 @@ spec:
         app: worker
     spec:
       restartPolicy: OnFailure
-      # The worker has nothing to save, since it continues from what it has published.
+      # The worker needs no time to stop, since it saves each step before it publishes it.
       terminationGracePeriodSeconds: 1
       serviceAccountName: shortest-paths
       automountServiceAccountToken: false
+      securityContext:
+        # The image's user, which must be able to write to the volume.
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+      # A volume that is ReadWriteOnce serves one machine. With ReadWriteMany, leave this out to spread the workers.
+      affinity:
+        podAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  batch.kubernetes.io/job-name: shortest-paths
       containers:
         - name: worker
           image: shortest-paths:1
@@ -35,7 +58,8 @@ spec:
             - --worker=$(JOB_COMPLETION_INDEX)
             - --workers=4
             - --vertices=5000
-            - --secret-file=/secret/secret
+            - --folder=/steps
+            - --resume
           env:
             # A restarted pod continues its Job's run, and a new Job begins a new run, even if it has the same name.
             - name: JOB_UID
@@ -61,15 +85,15 @@ spec:
               type: RuntimeDefault
           volumeMounts:
             - {name: graph, mountPath: /graph}
-            - {name: secret, mountPath: /secret}
+            - {name: steps, mountPath: /steps}
             - {name: credentials, mountPath: /credentials}
       volumes:
         - name: graph
           configMap:
             name: shortest-paths
-        - name: secret
-          secret:
-            secretName: shortest-paths
+        - name: steps
+          persistentVolumeClaim:
+            claimName: shortest-paths
         - name: credentials
           projected:
             sources:

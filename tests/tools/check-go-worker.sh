@@ -29,4 +29,9 @@ for worker in north south; do
     printf 'be\t2\nnot\t1\nor\t1\nto\t2\n' | diff - "$worker.tsv"
 done
 silhouettectl round get words-1 south/to --expect 1 >/dev/null
-echo "go: both workers have the right totals, and silhouettectl reads what they published"
+
+echo 'to be or not to be, "so"' | ./worker -endpoint "$SILHOUETTECTL_ENDPOINTS" -private -round words-2 \
+    w0/to w0/be, 'w0/"so"' w0/absent >private.tsv
+printf 'w0/to\t2\nw0/be,\t1\nw0/"so"\t1\nw0/absent\t0\n' | diff - private.tsv
+silhouettectl round pairs words-2 2>&1 | grep -q ROUND_NOT_PLAIN
+echo "go: both workers have the right totals, silhouettectl reads what they published, and private lookups work"

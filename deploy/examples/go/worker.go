@@ -1,11 +1,14 @@
 // A worker that needs only the generated gRPC stubs: it counts the words on its standard input, publishes the counts in a
-// plain round, and prints the totals of all workers. docs/reference/api.md says how to generate the stubs and run it.
+// plain round, and prints the totals of all workers. With -private, it looks up only the keys among its arguments, by starting
+// silhouettectl. docs/reference/api.md says how to generate the stubs and run it.
 package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -13,6 +16,7 @@ import (
 	"log"
 	"maps"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -36,11 +40,15 @@ var (
 	roundID  = flag.String("round", "words-1", "the id of the round")
 	worker   = flag.String("worker", "w0", "the name of this worker, without a slash")
 	workers  = flag.Uint("workers", 1, "the number of workers")
+	private  = flag.Bool("private", false, "use a private round, and look up the arguments, such as w0/word")
 	timeout  = flag.Duration("timeout", time.Minute, "the time limit of the whole run")
 )
 
 func main() {
 	flag.Parse()
+	if *private != (flag.NArg() > 0) {
+		log.Fatal("-private needs keys to look up, and keys need -private")
+	}
 	if err := run(); err != nil {
 		log.Fatal(err)
 	}
@@ -64,6 +72,9 @@ func run() error {
 	round, err := wait(ctx, rounds, uid)
 	if err != nil {
 		return fmt.Errorf("cannot wait for the other workers: %w", err)
+	}
+	if *private {
+		return lookUp(ctx, flag.Args())
 	}
 	pairs, err := download(ctx, v1.NewRetrievalClient(connection), round)
 	if err != nil {
@@ -101,7 +112,7 @@ func publish(ctx context.Context, rounds v1.RoundsClient) (string, error) {
 		Expected:    &v1.RoundSpec_WorkerCount{WorkerCount: uint32(*workers)},
 		ValueLength: &v1.RoundSpec_FixedValueBytes{FixedValueBytes: 8},
 		ValueType:   v1.ValueType_VALUE_TYPE_U64,
-		Plain:       true,
+		Plain:       !*private,
 	}})
 	if err != nil {
 		return "", err
@@ -158,4 +169,32 @@ func download(ctx context.Context, retrieval v1.RetrievalClient, round *v1.Round
 	var chunk v1.PublishChunk
 	err = proto.Unmarshal(encoding[saltBytes:], &chunk)
 	return chunk.Pairs, err
+}
+
+// lookUp prints the counts of some keys. No node learns the keys, only their number rounded up to a multiple of six.
+func lookUp(ctx context.Context, keys []string) error {
+	// The keys go through a pipe, since other users of the machine can see a program's arguments.
+	input, err := json.Marshal(keys)
+	if err != nil {
+		return err
+	}
+	get := exec.CommandContext(ctx, "silhouettectl", "--endpoints", *endpoint, "round", "get", *roundID,
+		"--from", "-", "--format", "json", "-o", "json")
+	get.Stdin, get.Stderr = bytes.NewReader(input), os.Stderr
+	output, err := get.Output()
+	if err != nil {
+		return fmt.Errorf("cannot look the keys up with silhouettectl: %w", err)
+	}
+	// An absent key has the value null, which leaves the count at 0.
+	var found []struct {
+		Key   string
+		Value uint64
+	}
+	if err := json.Unmarshal(output, &found); err != nil {
+		return err
+	}
+	for _, entry := range found {
+		fmt.Printf("%s\t%d\n", entry.Key, entry.Value)
+	}
+	return nil
 }

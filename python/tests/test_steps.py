@@ -144,6 +144,8 @@ def test_pairs_are_published_and_repeated_unchanged(
         ({"value_type": None}, {"pairs": {"a": 1}}, "add value_type"),
         ({"value_type": ROW}, {"pairs": {"a": [0.1, 0.2]}}, "astype"),
         ({"value_type": ROW}, {"pairs": {"a": [1, 2, 3]}}, "shape"),
+        ({}, {"pairs": {"a": [1, 2]}}, "rows need a spec"),
+        ({}, {"pairs": np.zeros(3)}, "zip"),
         ({}, {"pairs": {7: 1, "7": 1}}, "occurs twice"),
         ({}, {"pairs": {"": 1}}, "key is empty"),
         ({"max_key_bytes": 2}, {"pairs": {"abc": 1}}, "more than 2 bytes"),
@@ -171,6 +173,7 @@ def test_a_wrong_step_is_neither_saved_nor_published(
     ("arguments", "message"),
     [
         ({"worker": "w9"}, "must be one of"),
+        ({"workers": {"w0"}}, "list of names"),
         ({"workers": 2}, "list of names"),
         ({"workers": ["w0", "w0"]}, "twice"),
         ({"options": {"workers": 2}}, "the spec is for"),
@@ -183,6 +186,18 @@ def test_a_wrong_step_is_neither_saved_nor_published(
 def test_wrong_arguments_are_refused(start: Start, arguments: dict[str, Any], message: str) -> None:
     with pytest.raises((TypeError, ValueError), match=message):
         start(**arguments)
+
+
+@pytest.mark.parametrize("name", ["my run", "x" * 101])
+def test_a_name_that_nodes_would_refuse_is_refused_at_once(start: Start) -> None:
+    with pytest.raises(ValueError, match="a run's name"):
+        start()
+
+
+def test_a_mistyped_option_does_not_use_up_the_name(start: Start) -> None:
+    with start(options={"on_conflict": "frist"}) as run, pytest.raises(ValueError, match="on_conflict"):
+        run.publish({})
+    advance(start(options={"on_conflict": "first"}), 1)
 
 
 def test_there_is_no_round_before_the_first_step(start: Start) -> None:

@@ -11,7 +11,7 @@ use crate::{
     errors::raise,
     rounds::{DataClass, Name, Spec, Timeout, seconds},
     series::{Series, parse_public_key},
-    values::{Listing, Pairs, Values, encode_keys, encode_pairs, is_row_type, named_type},
+    values::{Listing, Pair, Pairs, Values, encode_keys, encode_pairs, is_row_type, named_type},
 };
 
 /// A client and its settings.
@@ -285,6 +285,16 @@ impl Drop for Client {
     fn drop(&mut self) {
         self.close();
     }
+}
+
+/// The bytes that `Client.publish` would send to a round with this spec.
+#[pyfunction]
+pub(crate) fn encode_publication(
+    pairs: &Bound<'_, PyAny>,
+    value_type: &Bound<'_, PyAny>,
+    spec: Spec,
+) -> PyResult<Vec<Pair>> {
+    encode_pairs(pairs, named_type(value_type)?)?.for_round(spec.0.value_type, is_row_type(value_type)?).map_err(raise)
 }
 
 /// How values are read, by its name in Python.

@@ -22,14 +22,13 @@ mod _native {
     #[pymodule_export]
     use crate::{
         calls::Progress,
-        client::Client,
+        client::{Client, encode_publication},
         graph::{
             AgreedPlan, EdgeList, Groups, Ledger, Partition, Private, Run, VertexList, cost_warning, find_shape,
             is_plot, plot, simulate, spreads,
         },
         lists::{Draft, Entries, SigningKey},
         series::{Baseline, Series, check_signer},
-        values::encode_publication,
     };
 
     #[pymodule_export]

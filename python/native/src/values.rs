@@ -12,8 +12,6 @@ use pyo3::{
 
 use silhouette_client::{Error, ValueType};
 
-use crate::errors::raise;
-
 /// A key and its value.
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);
 
@@ -157,16 +155,6 @@ pub(crate) fn encode_pairs(pairs: &Bound<'_, PyAny>, given: Option<ValueType>) -
         encoded.extend(encode().map_err(|error| with_note(pairs.py(), error, &format!("at position {position}")))?);
     }
     Ok(Pairs(encoded, first))
-}
-
-/// The bytes that `Client.publish` would send to a round with values of the type `recorded`.
-#[pyfunction]
-pub(crate) fn encode_publication(
-    pairs: &Bound<'_, PyAny>,
-    value_type: &Bound<'_, PyAny>,
-    #[pyo3(from_py_with = named_type)] recorded: Option<ValueType>,
-) -> PyResult<Vec<Pair>> {
-    encode_pairs(pairs, named_type(value_type)?)?.for_round(recorded, is_row_type(value_type)?).map_err(raise)
 }
 
 /// The bytes of a value. Without a given type, it has that of its object, which must be that of the first value.

@@ -80,7 +80,7 @@ class Client:
     ) -> Found: ...
 
 def encode_publication(
-    pairs: Iterable[tuple[Hashable, Any]], value_type: StoredType | None, recorded: StoredType | None
+    pairs: Iterable[tuple[Hashable, Any]], value_type: StoredType | None, spec: RoundSpec
 ) -> list[tuple[bytes, bytes]]: ...
 
 @final

@@ -1,7 +1,9 @@
 """Encodes pairs, and finds the mistakes for which a node would refuse them, before they are saved."""
 
 from collections.abc import Hashable, Iterable
-from typing import Any, TypeAlias, cast
+from typing import Any, TypeAlias
+
+import numpy as np
 
 from . import _values
 from ._native import encode_publication
@@ -17,16 +19,19 @@ DEFAULT_LIMIT_BYTES = 1024
 
 def encode_checked(pairs: StepPairs, spec: RoundSpec) -> list[tuple[bytes, bytes]]:
     """Returns the bytes to publish. Errors show no key or value, since those may be secret."""
-    listed: Iterable[tuple[Hashable, Any]]
-    listed = given = list(_values.pairs(pairs))
-    recorded = cast(StoredType | None, spec.value_type)
+    given: list[tuple[Any, Any]] = list(_values.pairs(pairs))
+    listed: Iterable[tuple[Any, Any]] = given
+    if not all(isinstance(pair, tuple) for pair in given):
+        raise TypeError("pairs are a dictionary or (key, value) tuples; for two arrays, pass zip(keys, values)")
     kind: StoredType | None = None
-    if given and isinstance(given[0], tuple) and not isinstance(given[0][-1], bytes):
+    if given and not isinstance(first := given[0][1], bytes):
         if (row := row_type(spec)) is not None:
-            listed, kind = _values.columns([cast(Any, key) for key, _ in given], [each for _, each in given], row)
-        elif recorded == "f64":
-            kind = recorded  # So that 0 may stand beside 0.5.
-    encoded = encode_publication(listed, kind, recorded)
+            listed, kind = _values.columns([key for key, _ in given], [value for _, value in given], row)
+        elif np.ndim(first):
+            raise TypeError("rows need a spec with their value_type, such as np.dtype((np.float32, 16))")
+        elif spec.value_type == "f64":
+            kind = "f64"  # So that 0 may stand beside 0.5.
+    encoded = encode_publication(listed, kind, spec)
 
     keys, lengths = {key for key, _ in encoded}, {len(value) for _, value in encoded}
     if len(keys) < len(encoded):

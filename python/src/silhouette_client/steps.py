@@ -27,6 +27,9 @@ RETENTION = 8 * 24 * 3600
 NOTE_BYTES = 65_535
 """The length of a worker's public numbers and settings as JSON: the longest value that a round can have."""
 
+NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_./-]{0,99}")
+"""The beginning of a round's id, which may have 128 characters in all."""
+
 NEW_NAME = "start all workers again with a new run name"
 ADVICE = {
     "KEY_CONFLICT": f"give each key to one worker, or set on_conflict in the spec, and {NEW_NAME}",
@@ -96,7 +99,9 @@ class Steps:
     ) -> None:
         if not all(isinstance(each, Client) for each in (client, deleter or client)):
             raise TypeError("Steps needs clients from connect(); in asyncio, call it through asyncio.to_thread")
-        if isinstance(workers, str | int) or not all(isinstance(each, str) for each in workers):
+        if not NAME.fullmatch(name):
+            raise ValueError(f"a run's name has up to 100 letters, digits, '-', '_', '.' or '/', unlike {name!r}")
+        if isinstance(workers, str) or not isinstance(workers, Sequence) or {*map(type, workers)} - {str}:
             raise TypeError('workers is a list of names, such as ["w0", "w1"]')
         if worker not in workers or len(set(workers)) < len(workers):
             raise ValueError(f"worker {worker!r} must be one of {list(workers)}, and no name may occur twice")
@@ -167,7 +172,8 @@ class Steps:
         except BaseException as error:
             self.close()
             if isinstance(error, SilhouetteError) and error.reason in ADVICE:
-                raise steps_error(error.reason, f"{self._name} cannot go on: {error}; {ADVICE[error.reason]}") from None
+                message = f"{self._name} cannot continue: {error}; {ADVICE[error.reason]}"
+                raise steps_error(error.reason, message) from error
             raise
 
     def _load(self, resume: bool) -> SavedStep | None:

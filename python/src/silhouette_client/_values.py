@@ -106,7 +106,8 @@ def columns(
     If the values have more axes than the keys, each key has a row. `row` is the type of the round's rows, if known.
     """
     refuse_table(keys)
-    masked_keys, numbers = unchanged(keys), np.ma.asarray(values)
+    numbers: Array = np.ma.asarray(values)
+    masked_keys = unchanged(keys)
     shape, axes = masked_keys.shape, masked_keys.ndim
     if numbers.shape[:axes] != shape or (row is not None and numbers.size and numbers.shape[axes:] != row.shape):
         wanted = "" if row is None else f", and the round's rows {row.shape}"

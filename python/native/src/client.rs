@@ -294,7 +294,8 @@ pub(crate) fn encode_publication(
     value_type: &Bound<'_, PyAny>,
     spec: Spec,
 ) -> PyResult<Vec<Pair>> {
-    encode_pairs(pairs, named_type(value_type)?)?.for_round(spec.0.value_type, is_row_type(value_type)?).map_err(raise)
+    let Spec(spec) = spec;
+    encode_pairs(pairs, named_type(value_type)?)?.for_round(spec.value_type, is_row_type(value_type)?).map_err(raise)
 }
 
 /// How values are read, by its name in Python.

@@ -1,6 +1,6 @@
 # The parts of `make bench`, each of which is a target bench-run-PART. Included by the Makefile; see bench/README.md.
 
-BENCH_DEFAULT := release defaults interfaces okvs pir scan system browser
+BENCH_DEFAULT := release defaults interfaces steps okvs pir scan system browser
 BENCH_OPTIONAL := rounds checks lists limits large mirrors readers load profile
 
 .PHONY: bench-builds bench-python $(addprefix bench-run-,$(BENCH_DEFAULT) $(BENCH_OPTIONAL))
@@ -46,6 +46,9 @@ bench-python: setup python-environment
 
 bench-run-interfaces: build bench-python
 	PYTHONPATH="$(OPTIMISED_PYTHON)" $(CLUSTERS) interfaces "$(VENV)/bin/python"
+
+bench-run-steps: build bench-python
+	PYTHONPATH="$(OPTIMISED_PYTHON):tests/tools" "$(VENV)/bin/python" bench/release/steps.py "$(BIN)" --report "$(REPORT)"
 
 bench-builds:
 	@tools/setup.sh python3

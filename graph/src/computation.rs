@@ -116,6 +116,20 @@ impl<'a, E: Exchange> Computation<'a, E> {
         Ok(self.run.publish(self.graph, release).await?)
     }
 
+    /// Publishes values of sensitivity 1, and raises those that the noise has taken below a public floor. The ledger stores
+    /// the raised values, so a release that was drawn without a floor is repeated as it was.
+    pub(crate) async fn publish_at_least(
+        &mut self,
+        round: &str,
+        exact: Vec<i64>,
+        floor: Option<i64>,
+    ) -> Result<(), AlgorithmError> {
+        let release = self.draw(round, None, exact, |ledger, draft, exact| {
+            ledger.release_numbers(Draft { floor, ..draft }, exact, &Sensitivity::ONE)
+        })?;
+        Ok(self.run.publish(self.graph, release).await?)
+    }
+
     /// Publishes words of bits, with some flipped. `lengths` says how many each owner has, unless the plan does.
     pub(crate) async fn publish_bits(
         &mut self,
@@ -213,7 +227,7 @@ impl<'a, E: Exchange> Computation<'a, E> {
         }
         let mut entry = Entry::new(self.run.name(), round, *epsilon, Some(self.proposal.purpose.clone()));
         entry.has_ceiling = self.proposal.plan.reads_neighbours && self.revision() >= Revision::Ceiling;
-        let release = add_noise(self.ledger, Draft { entry, layout, ends: *ends }, exact)?;
+        let release = add_noise(self.ledger, Draft { entry, layout, ends: *ends, floor: None }, exact)?;
         if self.proposal.plan.is_one_ended() {
             self.ledger.charge_in_advance(self.run.name(), &self.proposal)?;
         }

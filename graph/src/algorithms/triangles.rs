@@ -3,7 +3,7 @@
 //! | release | of | has |
 //! |---|---|---|
 //! | `degrees` | each vertex | its degree; that gives a public order, and an edge belongs to its earlier end |
-//! | `greatest-forward-degrees` | each worker | the most edges that belong to one of its vertices |
+//! | `greatest-forward-degrees` | each worker | the most edges that belong to one of its vertices, or a floor if the noise takes that too low |
 //! | `edges` | each worker | its edges in an [array of bits](arrays), some of which are flipped |
 //! | `triangles` | each worker | for each of its vertices and each pair of later neighbours, how likely an edge joins them |
 //!
@@ -16,7 +16,8 @@
 //!
 //! 1. The degrees of *u* and *v* change by 1. After that, *v* never uses the edge, so the other releases change at the
 //!    worker of *u* alone, and are [charged to one end](crate::privacy).
-//! 2. The forward degree of *u* rises by 1, so the greatest rises by at most 1.
+//! 2. The forward degree of *u* rises by 1, so the greatest rises by at most 1. Its floor follows from the published
+//!    degrees and is applied after the noise, so it costs nothing.
 //! 3. The edge sets one bit of the array, whose length is public.
 //! 4. A vertex takes at most *D* later neighbours, where *D* follows from its worker's second release. It takes those
 //!    with the least hashes, which are public. So *v* is left out, or is added to at most *D* - 1 others, or replaces
@@ -31,6 +32,7 @@ use arrays::{Arrays, Weights, pair_hash};
 
 use super::{
     AlgorithmError, Estimate,
+    denoise::{Estimator, estimate_degrees},
     order::{by_value, forward_degrees, later, positions},
 };
 use crate::{
@@ -46,6 +48,10 @@ const TOTALS: &str = "triangles";
 const PERCENT: [u64; 4] = [10, 10, 45, 35];
 /// How many scales of its noise are added to the greatest forward degree, so that nearly all neighbours are taken.
 const MARGIN: u64 = 2;
+/// Noise alone gives a sparse graph a small h-index, so the floor is lower than that index by one scale of the noise, but
+/// by at most this much. With 6, the median error on road maps rises by over a quarter; with 10, cliques lose triangles
+/// in more than one run in 2,000.
+const MAX_FLOOR_DISCOUNT: u64 = 8;
 /// The most neighbours that a vertex takes, so that the sensitivity stays within [`Sensitivity::MAX`].
 const MAX_TAKEN: i64 = 1 << 22;
 
@@ -150,7 +156,8 @@ async fn count(
     let degrees = computation.all(DEGREES).await?;
     let positions = positions(&by_value(&degrees));
 
-    computation.publish(GREATEST, greatest_forward_degree(graph, &positions), &Sensitivity::ONE).await?;
+    let floor = floor_of_greatest(graph, &degrees, for_degrees, for_greatest);
+    computation.publish_at_least(GREATEST, greatest_forward_degree(graph, &positions), floor).await?;
     let margin = (MARGIN * 2_000_000).div_ceil(for_greatest.millionths()).cast_signed();
     let possible = MAX_TAKEN.min(degrees.len() as i64).max(1);
     let taken = |greatest: i64| greatest.max(0).saturating_add(margin).min(possible) as usize;
@@ -176,6 +183,21 @@ async fn count(
 
 fn greatest_forward_degree(graph: &Partition, positions: &[usize]) -> Vec<i64> {
     vec![forward_degrees(graph, positions).into_iter().max().unwrap_or_default()]
+}
+
+/// The least that a worker publishes as its greatest forward degree. It uses no edges, only the published degrees.
+///
+/// Very negative noise would otherwise make the vertices of a dense group drop most of their triangles, and would shrink
+/// the standard error too. A group of *k* vertices with *k* neighbours each shows in the h-index of the degrees. That of
+/// the worker's own vertices is enough: a worker with few members of a group can drop only few of its triangles.
+fn floor_of_greatest(graph: &Partition, degrees: &[i64], for_degrees: Epsilon, for_greatest: Epsilon) -> Option<i64> {
+    // The mean would hide a dense group among many vertices of a low degree.
+    let estimates = estimate_degrees(degrees, for_degrees, Estimator::LeastFactorOfNeighbour);
+    let mut own: Vec<_> = graph.indices().map(|vertex| estimates[vertex]).collect();
+    own.sort_unstable();
+    let h_index = (1..).zip(own.into_iter().rev()).take_while(|(rank, degree)| rank <= degree).count();
+    let discount = MAX_FLOOR_DISCOUNT.min(2_000_000 / for_greatest.millionths());
+    Some(h_index as i64 - discount.cast_signed()).filter(|&floor| floor > 0)
 }
 
 /// The weights of all pairs of later neighbours, of which each vertex takes at most `taken`.

@@ -53,6 +53,8 @@ pub(crate) struct Draft {
     pub(crate) entry: Entry,
     pub(crate) layout: Layout,
     pub(crate) ends: Ends,
+    /// A public number that lower values are raised to, after the noise was added.
+    pub(crate) floor: Option<i64>,
 }
 
 impl Ledger {
@@ -267,7 +269,8 @@ impl Ledger {
         sensitivity: &Sensitivity,
         epsilon: Epsilon,
     ) -> Result<Private, LedgerError> {
-        let draft = Draft { entry: Entry::new(run, round, epsilon, None), layout: Layout::ONE_EACH, ends: Ends::Both };
+        let entry = Entry::new(run, round, epsilon, None);
+        let draft = Draft { entry, layout: Layout::ONE_EACH, ends: Ends::Both, floor: None };
         self.release_numbers(draft, exact, sensitivity)
     }
 
@@ -281,7 +284,7 @@ impl Ledger {
             Sensitivity::Same(sensitivity) => format!("discrete Laplace, sensitivity {sensitivity}"),
             Sensitivity::Each(_) => "discrete Laplace, sensitivity of each vertex".to_owned(),
         };
-        let epsilon = draft.ends.at_both(draft.entry.epsilon);
+        let (epsilon, floor) = (draft.ends.at_both(draft.entry.epsilon), draft.floor.unwrap_or(i64::MIN));
         self.make_private(draft, exact, |exact| {
             let mut randomness = Randomness::default();
             for (index, value) in exact.iter_mut().enumerate() {
@@ -290,7 +293,7 @@ impl Ledger {
                 let noise = DiscreteLaplace::new(2_000_000 * sensitivity, epsilon.millionths());
                 // Only the sum is clamped: clamped noise could be taken away again.
                 let sum = i128::from(*value) + noise.sample(&mut randomness)?;
-                *value = sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
+                *value = sum.clamp(floor.into(), i64::MAX.into()) as i64;
             }
             Ok(())
         })

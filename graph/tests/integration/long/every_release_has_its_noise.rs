@@ -55,8 +55,15 @@ type Transcript = HashMap<String, (Vec<i64>, f64)>;
 fn transcripts<F>(
     algorithm: &impl AsyncFn(&Eavesdropper, &Partition, &mut Ledger, Epsilon) -> Result<F, AlgorithmError>,
 ) -> Vec<Transcript> {
-    let lists = (0..VERTICES).map(|vertex| (vertex, Vec::new()));
-    let graph = Partition::new((0..VERTICES).collect::<Vec<_>>(), lists).expect("a graph");
+    transcripts_of(VERTICES, algorithm)
+}
+
+fn transcripts_of<F>(
+    vertices: u64,
+    algorithm: &impl AsyncFn(&Eavesdropper, &Partition, &mut Ledger, Epsilon) -> Result<F, AlgorithmError>,
+) -> Vec<Transcript> {
+    let lists = (0..vertices).map(|vertex| (vertex, Vec::new()));
+    let graph = Partition::new((0..vertices).collect::<Vec<_>>(), lists).expect("a graph");
     let transcript = |_| {
         let epsilon = "1".parse().expect("an epsilon");
         let (run, mut ledger) =
@@ -118,7 +125,10 @@ fn totals_have_noise_for_both_ends() {
 fn a_count_of_triangles_has_noise_for_the_earlier_end() {
     let found = transcripts(&async |run, graph, ledger, epsilon| count_triangles(run, graph, ledger, epsilon).await);
     check_laplace(&found, "degrees", |_| 2.0);
-    check_laplace(&found, "greatest-forward-degrees", |_| 1.0);
+    // With so few vertices, the greatest forward degree has no floor, which would hide a part of its noise.
+    let of_few =
+        transcripts_of(8, &async |run, graph, ledger, epsilon| count_triangles(run, graph, ledger, epsilon).await);
+    check_laplace(&of_few, "greatest-forward-degrees", |_| 1.0);
     check_laplace(&found, "triangles", |transcript| {
         // A vertex takes two scales of noise more than the published forward degree, and weights have a range of 2^16.
         let taken = (transcript["greatest-forward-degrees"].0[0].max(0) + 20).min(VERTICES.cast_signed());

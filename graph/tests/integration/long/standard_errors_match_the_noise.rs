@@ -13,8 +13,7 @@ use silhouette_graph::{
 const RUNS: u32 = 600;
 const RUNS_WITH_HUBS: u32 = 200;
 
-/// An error counts as at most this many standard errors, so that no single run decides a test. About one count of triangles
-/// in 3,000 is over 15 standard errors too low, because noise has made the bound on later neighbours far too small.
+/// An error counts as at most this many standard errors, so that no single run decides a test.
 const MAX_ERROR: f64 = 4.0;
 
 /// The root mean square of errors that are each divided by their standard error. A true standard error gives about 1.
@@ -56,6 +55,21 @@ fn of_the_number_of_triangles() {
         (found.value - 720.0) / found.standard_error
     });
     assert!((0.6..1.2).contains(&spread), "{spread}");
+}
+
+/// Without a floor for the greatest forward degree, about 2 % of these counts are that far off.
+#[test]
+fn a_count_of_triangles_in_cliques_is_hardly_ever_five_standard_errors_off() {
+    let edges = (0..200).flat_map(|one| (one / 20 * 20..one).map(move |other| (one, other)));
+    let (graph, epsilon) =
+        (Partition::whole(&EdgeList::of_numbers([], edges.collect())), "4".parse().expect("an epsilon"));
+    let is_far_off = |_: &u32| {
+        let found = block_on(count_triangles(&Local::alone("r"), &graph, &mut Ledger::in_memory(epsilon), epsilon));
+        let found = found.expect("it runs");
+        (found.value - 11_400.0).abs() > 5.0 * found.standard_error
+    };
+    let far_off = (0..1_000).filter(is_far_off).count();
+    assert!(far_off <= 7, "{far_off}");
 }
 
 /// Vertex *i* has a degree of about 1 / sqrt(*i*) times that of the first, so hubs share many neighbours.

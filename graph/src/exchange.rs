@@ -17,7 +17,20 @@ pub use error::ExchangeError;
 pub use memory::Local;
 pub use owners::Owners;
 
-use crate::{Ledger, Partition, Private, Vertices, privacy::Proposal};
+use crate::{
+    Ledger, Origin, Partition, Private, Vertices,
+    privacy::{Proposal, Standing},
+};
+
+/// Refuses to spend a ledger on disk on vertices that were taken from the edges, since every result shows who has an edge.
+/// A computation that the ledger has joined may finish: other workers may have paid for it.
+fn check_declared(run: &str, graph: &Partition, ledger: &Ledger, proposal: &Proposal) -> Result<(), ExchangeError> {
+    if graph.origin() == Origin::Declared || !ledger.is_durable() || proposal.standing != Standing::New {
+        return Ok(());
+    }
+    let has_joined = ledger.attempts(run)?.iter().any(|attempt| attempt.round == proposal.plan.first_round());
+    if has_joined { Ok(()) } else { Err(ExchangeError::VerticesNotDeclared) }
+}
 
 /// One worker's access to a run.
 ///

@@ -72,6 +72,6 @@ pub use input::{
     groups::{Groups, GroupsError},
     vertex_list::{VertexList, VertexListError, VertexListProblem},
 };
-pub use partition::{Origin, Partition, PartitionError, Undeclared, read_start};
+pub use partition::{Findings, Origin, Partition, PartitionError, Undeclared, read_start};
 pub use privacy::{Epsilon, EpsilonError, Ledger, LedgerError, Plan, Private, Sensitivity};
 pub use vertices::{Name, Vertices};

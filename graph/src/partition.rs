@@ -10,7 +10,7 @@ mod split;
 
 use std::sync::Arc;
 
-pub use declared::Undeclared;
+pub use declared::{Findings, Undeclared};
 pub use error::PartitionError;
 pub(crate) use file::is_part;
 pub use file::read_start;
@@ -47,7 +47,8 @@ pub struct Partition {
 pub enum Origin {
     /// It was declared, and shows nothing about edges.
     Declared,
-    /// It was taken from the edges of a whole graph that was then split. It shows which vertices have an edge.
+    /// It was taken from the edges of a whole graph that was then split. It shows which vertices have an edge, so a
+    /// stored partition of this kind only finishes its runs.
     Split,
     /// It was taken from this partition's own edges, so it shows the worker's neighbours. A cluster never gets it.
     OwnEdges,

@@ -291,7 +291,8 @@ mod tests {
         const SIDE: u64 = 100;
         let across = (0..SIDE * SIDE).filter(|vertex| vertex % SIDE + 1 < SIDE).map(|vertex| (vertex, vertex + 1));
         let down = (0..SIDE * (SIDE - 1)).filter(|vertex| (vertex / SIDE + vertex).is_multiple_of(2));
-        Partition::whole(&EdgeList::of_numbers([], across.chain(down.map(|vertex| (vertex, vertex + SIDE))).collect()))
+        let edges = EdgeList::of_numbers([], across.chain(down.map(|vertex| (vertex, vertex + SIDE))).collect());
+        Partition::of_party(&edges, edges.vertex_set(), edges.vertices()).expect("a partition")
     }
 
     /// The share of the vertices whose confidential and whose published core number is above 2.

@@ -23,7 +23,7 @@ use silhouette_client::{Agreement, Client, Round, RoundUid};
 use tokio::time::{Instant, timeout};
 use values::Publication;
 
-use super::{Exchange, ExchangeError, Neighbours, Owners};
+use super::{Exchange, ExchangeError, Neighbours, Owners, check_declared};
 use crate::{
     Ledger, Origin, Partition, Private,
     privacy::{Features, Proposal},
@@ -49,8 +49,8 @@ const WITHDRAWING: Duration = Duration::from_secs(5);
 /// edges. If no worker makes queries, the rounds are [plain](silhouette_client::RoundSpec::plain).
 ///
 /// A node that lies could raise what an edge costs if workers make queries or count triangles. Such a worker therefore
-/// believes only a [majority](Agreement::Majority), if its client has three or more endpoints and no agreement of its
-/// own.
+/// believes only a [majority](Agreement::Majority), and is refused with fewer than three endpoints, unless its client
+/// was built with [`Agreement::AnyNode`].
 ///
 /// A run needs [declared vertices](Origin) and a ledger on disk, unless it is a [simulation](Run::simulation).
 ///
@@ -128,29 +128,11 @@ pub struct Progress {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Warning {
-    /// The partition was split from a graph without declared vertices.
-    #[error(
-        "the vertices of this partition were taken from the edges, so they reveal who has at least one edge; declare \
-         them with split --vertices"
-    )]
-    VerticesNotDeclared,
     /// A worker has published without agreeing.
     #[error(
         "a worker has published in this run without an agreement, so the workers' arguments and vertices are not compared"
     )]
     NoAgreement,
-    /// The privacy of an algorithm depends on all workers reading the same, and single nodes are believed.
-    #[error(
-        "a node that shows workers different degrees could double what an edge costs; name three or more nodes as \
-         endpoints, and trust only answers that a majority of them give"
-    )]
-    SingleNode,
-    /// This worker reads by queries, and single nodes are believed.
-    #[error(
-        "a single node decides the answers to this worker's queries, and could learn its neighbours by lying; name three \
-         or more nodes as endpoints, and trust only answers that a majority of them give"
-    )]
-    UncheckedAnswers,
     /// A worker reads by queries, and cannot make up for the neighbours that it leaves out.
     #[error(
         "{worker} reads at most {queries} neighbours of a vertex, which lowers core numbers from about {queries} up"
@@ -252,8 +234,8 @@ impl Run {
         self
     }
 
-    /// Accepts ledgers in memory and vertices that were not declared. **Nothing then limits what nodes learn**, so this is
-    /// for tests and benchmarks with nodes that may see the whole graph.
+    /// Accepts ledgers in memory, vertices that were not declared, and a single endpoint. **Nothing then limits what nodes
+    /// learn**, so this is for tests and benchmarks with nodes that may see the whole graph.
     #[must_use]
     pub fn simulation(mut self) -> Self {
         self.is_simulation = true;
@@ -308,10 +290,27 @@ impl Run {
         self.wants_packing || graph.all_vertices().len() > MAX_UNPACKED_VERTICES
     }
 
+    /// Whether a node that lies could raise what an edge costs.
+    fn needs_majority(&self) -> bool {
+        self.queries.is_some() || self.state.lock().is_one_ended
+    }
+
+    /// Refuses to depend on a single node, unless the user has chosen to.
+    fn check_endpoints(&self) -> Result<(), silhouette_client::Error> {
+        const TOO_FEW: &str = "a run that makes queries or counts triangles needs three or more nodes as endpoints, since \
+                               a single node that lies could learn neighbours or double what an edge costs; name them, or \
+                               pass --trust any-node (trust=\"any-node\" in Python) if you trust every node; nothing was \
+                               charged";
+        let trusts_any_node = self.client.with_default_agreement(Agreement::Majority).agreement() == Agreement::AnyNode;
+        if self.needs_majority() && !trusts_any_node && self.client.endpoint_count() < Agreement::ENOUGH_ENDPOINTS {
+            return Err(silhouette_client::Error::InvalidArgument(TOO_FEW.to_owned()));
+        }
+        Ok(())
+    }
+
     /// The client that reads what workers have published.
     fn reader(&self) -> Client {
-        let needs_majority = self.queries.is_some() || self.state.lock().is_one_ended;
-        if needs_majority && self.client.endpoint_count() >= Agreement::ENOUGH_ENDPOINTS {
+        if self.needs_majority() && self.client.endpoint_count() >= Agreement::ENOUGH_ENDPOINTS {
             self.client.with_default_agreement(Agreement::Majority)
         } else {
             self.client.clone()
@@ -363,24 +362,17 @@ impl Exchange for Run {
         self.check_protection(graph, ledger.is_durable())?;
         self.state.lock().begun = Instant::now();
         self.state.lock().is_one_ended = proposal.plan.is_one_ended();
-        if graph.origin() == Origin::Split && !self.is_simulation {
-            (self.warn)(&Warning::VerticesNotDeclared);
-        }
-        let reader = self.reader();
-        let outvotes =
-            reader.agreement() == Agreement::Majority && reader.endpoint_count() >= Agreement::ENOUGH_ENDPOINTS;
-        if proposal.plan.is_one_ended() && !outvotes && !self.is_simulation {
-            (self.warn)(&Warning::SingleNode);
-        }
-        if self.queries.is_some() && !outvotes && !self.is_simulation {
-            (self.warn)(&Warning::UncheckedAnswers);
+        if !self.is_simulation {
+            check_declared(&self.name, graph, ledger, proposal)?;
+            self.check_endpoints()?;
         }
         if let Err(error) = joining::join(self, graph, ledger, proposal).await {
             self.withdraw().await;
             return Err(error);
         }
         // Only the votes on the agreement have shown which endpoints are mirrors.
-        for warning in reader.take_warnings().into_iter().filter(|_| outvotes) {
+        let reader = self.reader();
+        for warning in reader.take_warnings().into_iter().filter(|_| reader.agreement() == Agreement::Majority) {
             (self.warn)(&Warning::WeakMajority(warning));
         }
         if proposal.can_pay { self.reserve(graph, proposal).await } else { Ok(()) }

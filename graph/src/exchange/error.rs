@@ -16,10 +16,10 @@ pub enum ExchangeError {
     /// The ledger could not record an attempt to agree.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    /// The vertices of the graph were taken from this worker's own edges.
+    /// The vertices of the graph were taken from its edges.
     #[error(
-        "the vertices of this graph come from its own edges, so a run would publish who the neighbours are; declare \
-         all vertices with Partition::of_party (Partition.create in Python)"
+        "the vertices of this graph were taken from its edges, so a run would publish who has an edge; declare them with \
+         part or split and --vertices (Partition.create or split in Python), and add --replace to keep an existing ledger"
     )]
     VerticesNotDeclared,
     /// The ledger is in memory.

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use super::{
     Exchange, ExchangeError, Owners,
     agreement::{Offer, Share, compare, find_owners},
+    check_declared,
 };
 use crate::{
     Ledger, LedgerError, Partition, Private,
@@ -134,6 +135,7 @@ impl Exchange for Local {
     }
 
     async fn agree(&self, graph: &Partition, ledger: &mut Ledger, proposal: &Proposal) -> Result<(), ExchangeError> {
+        check_declared(&self.run.name, graph, ledger, proposal)?;
         // A run in memory stores no agreement, so its first release says which revision it has.
         let mut earlier = ledger.entries().iter().filter(|entry| entry.run == self.run.name);
         let revision = match earlier.find(|entry| entry.round == proposal.plan.first_round()) {

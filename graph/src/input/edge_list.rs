@@ -22,6 +22,7 @@ mod titles;
 use std::path::Path;
 
 pub use columns::{Columns, ColumnsError};
+pub(crate) use doubts::about_names;
 pub use error::EdgeListError;
 pub use layout::Shape;
 use silhouette_text::{SizeLimit, decode};
@@ -135,13 +136,16 @@ impl EdgeList {
         let table = Table::new(text);
         let announced = formats::read(&table, hints.columns.is_some());
         let (graph, mut reading) = announced.unwrap_or_else(|| layout::read(&table, hints))?;
-        reading.doubts.extend(graph.doubts());
+        // Declared vertices settle most of these, so they are raised when the edges are fitted to those.
+        if hints.declared.is_none() {
+            reading.doubts.extend(graph.doubts());
+        }
         if graph.vertices().is_empty() { Err(EdgeListError::Empty) } else { Ok((graph, reading)) }
     }
 
-    /// Points out names that may be one vertex, several, or none. A [`Reading`] has these doubts too.
+    /// Points out names that may be one vertex, several, or none. A [`Reading`] without declared vertices has these too.
     pub fn doubts(&self) -> Vec<String> {
-        doubts::about_names(&self.vertices)
+        about_names(&self.vertices, None)
     }
 
     /// The graph of these edges and any further vertices. Loops and repeated edges are left out.

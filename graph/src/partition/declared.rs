@@ -3,7 +3,7 @@
 use std::mem;
 
 use super::{Origin, Partition, PartitionError, incomplete};
-use crate::{EdgeList, VertexList, Vertices};
+use crate::{EdgeList, VertexList, Vertices, input::edge_list::about_names};
 
 /// What to do about contacts that are not among the declared vertices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,6 +12,29 @@ pub enum Undeclared {
     Refuse,
     /// Leave their edges out, with a warning.
     Skip,
+}
+
+/// What the owner of some edges should know before they get a budget.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Findings {
+    /// What was left out on request.
+    pub warnings: Vec<String>,
+    /// Why the edges may be misread or incomplete, or the vertices not public.
+    pub doubts: Vec<String>,
+}
+
+impl Findings {
+    /// Returns the warnings, to which accepted doubts belong.
+    ///
+    /// # Errors
+    /// [`PartitionError::Doubted`] if there are doubts, unless the owner accepts them.
+    pub fn settle(self, accepts_doubts: bool) -> Result<Vec<String>, PartitionError> {
+        if self.doubts.is_empty() || accepts_doubts {
+            Ok([self.doubts, self.warnings].concat())
+        } else {
+            Err(PartitionError::Doubted(self.doubts))
+        }
+    }
 }
 
 /// The whole graph of the edges between declared vertices, and the names of the other vertices.
@@ -69,12 +92,13 @@ impl Fit {
 }
 
 impl Partition {
-    /// The same whole graph with declared vertices, and warnings for the owner of the edges.
+    /// The same whole graph with declared vertices, and what its owner should know before saving it.
     ///
     /// # Errors
     /// [`PartitionError::UndeclaredContacts`] if it has vertices that are not declared, unless their edges may be left out.
-    pub fn among(&self, all: &Vertices, undeclared: Undeclared) -> Result<(Self, Vec<String>), PartitionError> {
-        Fit::new(&self.all, self.index_pairs(), all).checked(undeclared)
+    pub fn among(&self, all: &Vertices, undeclared: Undeclared) -> Result<(Self, Findings), PartitionError> {
+        let (graph, warnings) = Fit::new(&self.all, self.index_pairs(), all).checked(undeclared)?;
+        Ok((graph, Findings { warnings, doubts: about_names(&self.all, Some(all)) }))
     }
 
     /// Each edge of a whole graph, by the indices of its ends.
@@ -102,29 +126,29 @@ impl Partition {
     }
 
     /// Like [`of_party`](Self::of_party), but it counts the contacts that are not declared, and can leave their edges out.
-    /// It also returns warnings for the owner of the edges, such as that they may be incomplete.
+    /// It also returns doubts, such as that the edges may be incomplete; [settle](Findings::settle) them before saving.
     pub fn of_party_with(
         edges: &EdgeList,
         list: &VertexList,
         own: &[u64],
         undeclared: Undeclared,
-    ) -> Result<(Self, Vec<String>), PartitionError> {
+    ) -> Result<(Self, Findings), PartitionError> {
         let mut fit = Fit::of_list(edges, list.vertices());
         let numbers = mem::take(&mut fit.numbers);
-        let (graph, mut warnings) = fit.checked(undeclared)?;
-        let part = graph.part(own)?;
+        let (graph, warnings) = fit.checked(undeclared)?;
+        let (part, mut doubts) = (graph.part(own)?, about_names(edges.vertex_set(), Some(list.vertices())));
         if part.edges() < graph.edges() {
-            let warning = "some edges have no end among this party's vertices, and are left out; check --worker or --own \
+            let doubt = "some edges have no end among this party's vertices, and are left out; check --worker or --own \
                  (worker= or own= in Python)";
-            warnings.push(warning.to_owned());
+            doubts.push(doubt.to_owned());
         }
-        warnings.extend(incomplete::doubt(&part, edges, &numbers));
+        doubts.extend(incomplete::doubt(&part, edges, &numbers));
         if part.knows_everyone(list) {
-            let warning = "all vertices of other parties are contacts of this one; if the vertices were taken from its \
+            let doubt = "all vertices of other parties are contacts of this one; if the vertices were taken from its \
                            edges, a run shows who its contacts are, so declare them from a public source";
-            warnings.push(warning.to_owned());
+            doubts.push(doubt.to_owned());
         }
-        Ok((part, warnings))
+        Ok((part, Findings { warnings, doubts }))
     }
 
     /// Whether all vertices of other parties are neighbours, and that is unlikely to be chance.

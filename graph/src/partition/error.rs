@@ -56,6 +56,31 @@ pub enum PartitionError {
         /// How many there are.
         count: usize,
     },
+    /// The vertices were taken from the edges.
+    #[error(
+        "the vertices were taken from the edges, so every result would show who has an edge, at any epsilon; list them \
+         from a public source with --vertices (vertices= in Python)"
+    )]
+    NotDeclared,
+    /// The edges may be misread or incomplete, for these reasons. Show the message only to the owner of the edges.
+    #[error(
+        "{}. Nothing was written, since a spent budget does not come back; if the edges are right as they were read, pass \
+         --accept-doubts (accept_doubts=True in Python)",
+        .0.join(". Also, ")
+    )]
+    Doubted(Vec<String>),
+    /// A new ledger would be a second budget for edges that have one in the same directory.
+    #[error(
+        "{} is the ledger of {subject}, and a new ledger would allow the same edges to be spent again; update the earlier \
+         partition with --replace (replace=True in Python), or put another graph into another directory",
+        .ledger.display()
+    )]
+    SecondLedger {
+        /// The ledger that is there.
+        ledger: PathBuf,
+        /// What it belongs to.
+        subject: &'static str,
+    },
     /// A worker's name cannot be the name of its file.
     #[error("\"{}\" cannot be the name of a worker's file", .0.escape_debug())]
     WorkerName(String),

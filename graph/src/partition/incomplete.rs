@@ -1,6 +1,6 @@
 //! Looks for signs that a party's export lacks edges. No other party and no node could notice that.
 //!
-//! The warnings are for the owner of the edges, and contain no figure.
+//! The doubts are for the owner of the edges, and contain no figure.
 
 use super::Partition;
 use crate::EdgeList;
@@ -8,14 +8,12 @@ use crate::EdgeList;
 /// From this many vertices or rows, a pattern is unlikely to be chance.
 const DOZENS: usize = 24;
 
-const EMPTY: &str = "none of this party's vertices has an edge; if the export has failed, repeat it and make the \
-                     partition again with --replace (replace=True in Python) before any run, since a spent budget \
-                     does not come back";
+const EMPTY: &str = "none of this party's vertices has an edge; if the export has failed, repeat it";
 
 /// A row's ends as it has them, by their indices among the declared vertices.
 type Row = [usize; 2];
 
-/// A warning if `edges` may not be all edges of the partition that was made from them. `declared` has the declared
+/// A doubt if `edges` may not be all edges of the partition that was made from them. `declared` has the declared
 /// number of each of their vertices.
 pub(super) fn doubt(part: &Partition, edges: &EdgeList, declared: &[Option<u64>]) -> Option<String> {
     if part.neighbours.is_empty() {
@@ -55,8 +53,7 @@ pub(super) fn doubt(part: &Partition, edges: &EdgeList, declared: &[Option<u64>]
     let (listed, lacking) = if is_outgoing { ("begins", "incoming") } else { ("ends", "outgoing") };
     Some(format!(
         "every edge to another party {listed} at this party's vertex, so the {lacking} edges may be missing; a run \
-         needs both directions, or it spends the budget on a wrong result. If they are missing, add them and make the \
-         partition again with --replace (replace=True in Python)"
+         needs both directions"
     ))
 }
 

@@ -1,4 +1,4 @@
-//! Finds spending that a new ledger would forget: that of other partitions in its folder with the same vertices.
+//! Keeps a directory from having two ledgers for the same vertices, each of which could spend the whole budget.
 
 use std::{
     cell::LazyCell,
@@ -6,39 +6,42 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use super::{Partition, split::files_in};
-use crate::{Epsilon, Ledger};
+use super::{Origin, Partition, PartitionError, error::unusable, split::files_in};
+use crate::Ledger;
 
 impl Partition {
-    /// A warning if a new ledger for this partition would forget what another in the same folder has spent on its
-    /// vertices. Call it before [`save`](Self::save). It is not an error, since that partition may have the edges of
-    /// another graph.
-    pub fn forgotten_spending(&self, path: &Path) -> Option<String> {
-        if Self::ledger_of(path).exists() {
-            return None;
-        }
-        self.forgotten_spending_in(path::absolute(path).ok()?.parent()?)
+    /// Checks that this partition may get a new ledger at this path. [`save`](Self::save) does that itself.
+    ///
+    /// # Errors
+    /// [`PartitionError::NotDeclared`], and [`PartitionError::SecondLedger`] if another ledger in the same directory is
+    /// for some of its vertices, or has paid for a partition that is no longer there.
+    pub fn check_new_ledger(&self, path: &Path) -> Result<(), PartitionError> {
+        check_new_ledgers(&[self], path)
     }
 
-    /// Like [`forgotten_spending`](Self::forgotten_spending), before this graph is split into a directory.
-    pub fn forgotten_spending_in(&self, directory: &Path) -> Option<String> {
-        let files = files_in(directory).ok()?;
-        let own = LazyCell::new(|| self.own_names().collect::<HashSet<_>>());
-        let overlaps =
-            |file: &PathBuf| Self::open(file).is_ok_and(|part| part.own_names().any(|name| own.contains(&name)));
-        files.iter().filter(|file| **file == Self::ledger_of(file)).find_map(|ledger| {
-            let (budget, entries) = Ledger::read(ledger).ok().filter(|(_, entries)| !entries.is_empty())?;
-            let subject = match files.iter().find(|file| Self::ledger_of(file) == *ledger && Self::is_part_file(file)) {
-                Some(part) => overlaps(part).then_some("some of the same vertices")?,
-                None => Ledger::is_of_part(ledger).ok()?.then_some("a partition that is no longer there")?,
-            };
-            Some(format!(
-                "{} has spent {} of {budget} on {subject}, but a new ledger starts at 0; unless these are the edges of \
-                 another graph, delete the new files, and update the earlier ones with --replace \
-                 (replace=True in Python)",
-                ledger.file_name()?.display(),
-                entries.iter().map(|entry| entry.epsilon).sum::<Epsilon>()
-            ))
-        })
+    pub(super) fn check_declared(&self) -> Result<(), PartitionError> {
+        if self.origin == Origin::Declared { Ok(()) } else { Err(PartitionError::NotDeclared) }
     }
+}
+
+/// Like [`Partition::check_new_ledger`], for partitions of which one is at this path, and the others beside it.
+pub(super) fn check_new_ledgers(parts: &[&Partition], path: &Path) -> Result<(), PartitionError> {
+    parts.iter().try_for_each(|part| part.check_declared())?;
+    let path = path::absolute(path).map_err(unusable(path))?;
+    let files = path.parent().filter(|directory| directory.exists()).map(files_in).transpose()?.unwrap_or_default();
+    let own = LazyCell::new(|| parts.iter().flat_map(|part| part.own_names()).collect::<HashSet<_>>());
+    let overlaps = |file| Partition::open(file).is_ok_and(|part| part.own_names().any(|name| own.contains(&name)));
+    let conflict = |ledger: &PathBuf| {
+        let (_, entries) = Ledger::read(ledger).ok()?;
+        let subject =
+            match files.iter().find(|file| Partition::ledger_of(file) == *ledger && Partition::is_part_file(file)) {
+                Some(part) => overlaps(part).then_some("some of the same vertices")?,
+                None => (!entries.is_empty() && Ledger::is_of_part(ledger).ok()?)
+                    .then_some("a partition that is no longer there")?,
+            };
+        Some(PartitionError::SecondLedger { ledger: ledger.clone(), subject })
+    };
+    let is_other_ledger =
+        |file: &&PathBuf| **file == Partition::ledger_of(file) && **file != Partition::ledger_of(&path);
+    files.iter().filter(is_other_ledger).find_map(conflict).map_or(Ok(()), Err)
 }

@@ -40,6 +40,7 @@ impl Partition {
         budget: Option<Epsilon>,
     ) -> Result<(Epsilon, Vec<String>), PartitionError> {
         let (path, ledger) = (path.as_ref(), Self::ledger_of(&path));
+        self.check_declared()?;
         check_replaceable(path)?;
         if !ledger.exists() {
             return Err(PartitionError::NoLedger(ledger));
@@ -81,6 +82,7 @@ impl Partition {
         budget: Option<Epsilon>,
         mut open: impl FnMut(&Path) -> Result<L, LedgerError>,
     ) -> Result<Vec<PathBuf>, PartitionError> {
+        parts.iter().try_for_each(|(_, part)| part.check_declared())?;
         let paths = paths_of(parts, directory)?;
         let earlier = predecessors(directory, &mut open)?;
         let least = earlier.iter().map(|worker| worker.budget).min();

@@ -6,7 +6,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use super::{Origin, Partition, PartitionError, error::unusable};
+use super::{Origin, Partition, PartitionError, error::unusable, overlap::check_new_ledgers};
 use crate::{Epsilon, Ledger};
 
 impl Partition {
@@ -54,7 +54,7 @@ impl Partition {
     ///
     /// # Errors
     /// [`PartitionError::Exists`] before anything is written, if one of them is there: a new ledger would forget what the
-    /// old one spent. See [`replace_all`](Self::replace_all).
+    /// old one spent. See [`replace_all`](Self::replace_all). Also those of [`check_new_ledger`](Self::check_new_ledger).
     pub fn save_all(
         parts: &[(String, Self)],
         directory: &Path,
@@ -65,7 +65,9 @@ impl Partition {
         if let Some(taken) = taken {
             return Err(PartitionError::Exists(taken));
         }
-        parts.iter().zip(&paths).try_for_each(|((_, part), path)| part.save(path, budget))?;
+        let all: Vec<_> = parts.iter().map(|(_, part)| part).collect();
+        paths.first().map_or(Ok(()), |path| check_new_ledgers(&all, path))?;
+        all.iter().zip(&paths).try_for_each(|(part, path)| part.create(path, budget))?;
         Ok(paths)
     }
 
@@ -74,7 +76,7 @@ impl Partition {
     ///
     /// # Errors
     /// [`PartitionError::Exists`] if the file has another partition, or the ledger another budget or another
-    /// partition's charges. See [`replace`](Self::replace).
+    /// partition's charges. See [`replace`](Self::replace). Also those of [`check_new_ledger`](Self::check_new_ledger).
     pub fn save(&self, path: impl AsRef<Path>, budget: Epsilon) -> Result<(), PartitionError> {
         let (path, ledger) = (path.as_ref(), Self::ledger_of(&path));
         check_name(path)?;
@@ -88,12 +90,19 @@ impl Partition {
             if found != budget || !is_saved && !entries.is_empty() {
                 return Err(PartitionError::Exists(ledger));
             }
-        } else {
+        }
+        if is_saved { Ok(()) } else { self.check_new_ledger(path).and_then(|()| self.create(path, budget)) }
+    }
+
+    /// Writes the partition, after its ledger unless an interrupted call has made that.
+    fn create(&self, path: &Path, budget: Epsilon) -> Result<(), PartitionError> {
+        let ledger = Self::ledger_of(path);
+        if !ledger.exists() {
             let directory = path.parent().unwrap_or(path);
             fs::create_dir_all(directory).map_err(unusable(directory))?;
             Ledger::create_for_part(&ledger, budget)?;
         }
-        if is_saved { Ok(()) } else { self.write(path) }
+        self.write(path)
     }
 
     /// Where the ledger of a partition's file is: `3.ledger` beside `3.txt`.

@@ -69,10 +69,29 @@ fn a_damaged_ledger_is_refused_with_the_line_number() {
     assert!(matches!(Ledger::open(&path), Err(LedgerError::Damaged { line: 1, .. })));
 }
 
+fn declared(edges: &[u8]) -> Partition {
+    let edges = EdgeList::parse(edges).expect("a graph");
+    Partition::of_party(&edges, edges.vertex_set(), edges.vertices()).expect("a partition")
+}
+
+#[tokio::test]
+async fn a_stored_partition_without_declared_vertices_only_finishes_its_runs() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut ledger = Ledger::create(folder.path().join("0.ledger"), epsilon("2")).expect("a ledger");
+    let first = degrees(&Local::alone("old"), &declared(b"1 2\n"), &mut ledger, epsilon("1")).await.expect("it runs");
+    let stored = &Partition::whole(&EdgeList::parse(b"1 2\n").expect("a graph")).split(1)[0];
+    assert_eq!(degrees(&Local::alone("old"), stored, &mut ledger, epsilon("1")).await.expect("it is repeated"), first);
+    for run in ["old", "new"] {
+        let refused = core_numbers(&Local::alone(run), stored, &mut ledger, epsilon("1"), 2).await;
+        assert!(matches!(refused, Err(AlgorithmError::Exchange(ExchangeError::VerticesNotDeclared))), "{refused:?}");
+    }
+    assert_eq!(ledger.spent(), epsilon("1"));
+}
+
 #[test]
 fn splitting_again_overwrites_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
-    let graph = Partition::whole(&EdgeList::parse(b"1 2\n2 3\n3 1\n3 4\n9 9\n").expect("a graph"));
+    let graph = declared(b"1 2\n2 3\n3 1\n3 4\n9 9\n");
     let save =
         |workers| Partition::save_all(&graph.numbered_parts(workers), &folder.path().join("parts"), epsilon("1"));
     let parts = save(2).expect("it is split");
@@ -143,7 +162,7 @@ fn digests(ledger: &Path) -> Vec<String> {
 #[tokio::test]
 async fn a_guess_of_the_edges_cannot_be_tested_against_a_ledger() {
     let folder = tempfile::tempdir().expect("a folder");
-    let graph = Partition::whole(&EdgeList::parse(b"1 2\n2 3\n").expect("a graph"));
+    let graph = declared(b"1 2\n2 3\n");
     let (real, copy) = (folder.path().join("real.ledger"), folder.path().join("copy.ledger"));
     drop(Ledger::create(&real, epsilon("2")).expect("a ledger"));
     // An auditor has all files of the ledger, and guesses right.
@@ -166,7 +185,7 @@ async fn a_run_notices_a_changed_part_and_continues_without_the_key() {
     drop(Ledger::create(&path, epsilon("1")).expect("a ledger"));
     assert_eq!(fs::metadata(&key).expect("a key").permissions().mode() & 0o777, 0o600);
     let run = async |edges: &[u8]| {
-        let graph = Partition::whole(&EdgeList::parse(edges).expect("a graph"));
+        let graph = declared(edges);
         degrees(&Local::alone("r"), &graph, &mut Ledger::open(&path).expect("a ledger"), epsilon("1")).await
     };
     let first = run(b"1 2\n2 3\n").await.expect("it runs");

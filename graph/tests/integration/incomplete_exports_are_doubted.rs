@@ -1,4 +1,4 @@
-//! Making a partition warns if a party's edges look incomplete, and stays silent about sound files in any order.
+//! Making a partition finds doubts if a party's edges look incomplete, and stays silent about sound files in any order.
 
 use std::{fs, path::Path};
 
@@ -8,11 +8,11 @@ type Edge = (u64, u64);
 
 const VERTICES: u64 = 300;
 
-fn warnings(edges: &[u8], vertices: &[u8], worker: &str) -> String {
+fn doubts(edges: &[u8], vertices: &[u8], worker: &str) -> String {
     let list = VertexList::parse(vertices).expect("a list of vertices");
     let (edges, reading) = EdgeList::parse_own(edges, None, list.vertices()).expect("an edge list");
     let made = Partition::of_party_with(&edges, &list, &list.workers()[worker], Undeclared::Refuse);
-    [reading.doubts, made.expect("a partition").1].concat().concat()
+    [reading.doubts, made.expect("a partition").1.doubts].concat().concat()
 }
 
 /// Payments between random vertices, in random directions.
@@ -27,7 +27,7 @@ fn sorted(edges: &[Edge]) -> Vec<Edge> {
     edges.iter().map(|&(one, other)| (one.min(other), one.max(other))).collect()
 }
 
-/// The warnings of a party whose export turns each edge into some rows, given whether each end is its own.
+/// The doubts of a party whose export turns each edge into some rows, given whether each end is its own.
 fn of_export(
     edges: &[Edge],
     (prefix, owner, party): (&str, fn(u64) -> u64, u64),
@@ -37,7 +37,7 @@ fn of_export(
     let rows = edges.iter().flat_map(|&(one, other)| export((one, other), [one, other].map(|end| owner(end) == party)));
     let rows: Vec<_> = rows.map(|(one, other)| format!("{prefix}{one},{prefix}{other}\n")).collect();
     let (edges, people) = (format!("from,to\n{}", rows.concat()), format!("name,worker\n{}", people.concat()));
-    warnings(edges.as_bytes(), people.as_bytes(), &format!("w{party}"))
+    doubts(edges.as_bytes(), people.as_bytes(), &format!("w{party}"))
 }
 
 fn row_if(is_listed: bool, edge: Edge) -> Vec<Edge> {
@@ -53,9 +53,9 @@ const fn in_ranges(vertex: u64) -> u64 {
 }
 
 #[test]
-fn the_sample_exports_get_a_warning_only_if_they_are_incomplete() {
+fn the_sample_exports_are_doubted_only_if_they_are_incomplete() {
     let read = |name| fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples").join(name)).expect(name);
-    let of_south = |name| warnings(&read(name), &read("people.csv"), "south");
+    let of_south = |name| doubts(&read(name), &read("people.csv"), "south");
     assert!(of_south("01-outgoing-only.csv").contains("the incoming edges may be missing"));
     assert!(of_south("02-failed-export.csv").contains("none of this party's vertices has an edge"));
     assert_eq!([of_south("03-complete.csv"), of_south("04-own-end-first.txt")], ["", ""]);
@@ -77,7 +77,7 @@ fn an_export_of_one_direction_or_of_nothing_is_doubted_without_a_figure() {
 }
 
 #[test]
-fn complete_exports_get_no_warning() {
+fn complete_exports_are_not_doubted() {
     let ascending = sorted(&payments());
     let descending: Vec<_> = ascending.iter().map(|&(one, other)| (other, one)).collect();
     let as_it_is = |edge, [from, to]: [bool; 2]| row_if(from || to, edge);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use silhouette_graph::{Ledger, Local, Sensitivity};
 use tempfile::TempDir;
 
-/// A folder with `calls.txt`, and with that graph as the single partition `p/0.txt`, whose budget is 1.
+/// A folder with `calls.txt`, its vertices in `all.txt`, and that graph as the single partition `p/0.txt`, whose budget is 1.
 struct Folder(TempDir);
 
 impl Folder {
@@ -16,8 +16,9 @@ impl Folder {
         let folder = Self(tempfile::tempdir().expect("a folder"));
         let calls = "time node1 node2\n100 ann bo\n101 bo cy\n102 cy ann\n103 cy di\n";
         fs::write(folder.0.path().join("calls.txt"), calls).expect("a file");
-        let (_, messages) = folder.run("split calls.txt --workers 1 --to p", 0);
-        assert!(messages.contains("4 vertices in 1 partition,") && messages.contains("--vertices"), "{messages}");
+        folder.write("all.txt", "ann\nbo\ncy\ndi\n");
+        let (_, messages) = folder.run("split calls.txt --vertices all.txt --workers 1 --to p", 0);
+        assert!(messages.contains("4 vertices in 1 partition,") && !messages.contains("warning"), "{messages}");
         folder
     }
 
@@ -125,7 +126,7 @@ fn publishing_from_a_part_charges_its_ledger_without_a_cluster_too() {
     assert!(folder.run("cores p/0.txt --epsilon 100 --publish --output x.tsv", 1).1.contains("only 1 of the ledger"));
     assert!(!folder.0.path().join("x.tsv").exists());
     let (results, messages) = folder.run("cores p/0.txt --epsilon 0.25 --publish --local 2", 0);
-    assert!(messages.contains("taken from the edges") && !messages.contains("4 edges"), "{messages}");
+    assert!(!messages.contains("4 edges"), "{messages}");
     assert!(!results.contains("error") && !results.contains("greatest"), "{results}");
     assert!(folder.run("cores p/0.txt --epsilon 0.25 --publish --format csv", 0).0.contains("greatest core number,"));
     // Simulations and results that the owner keeps are free.
@@ -210,7 +211,7 @@ fn confidential_results_are_valid_files_that_only_their_owner_can_read() {
 }
 
 #[test]
-fn an_edge_list_is_charged_only_to_a_ledger_that_was_made_for_it() {
+fn an_edge_list_is_never_charged() {
     let folder = Folder::new();
     folder.write("p/0.csv", "ann,bo\n");
     let simulate = || assert!(folder.run("triangles p/0.csv --epsilon 1", 0).1.contains("no ledger is charged"));
@@ -224,9 +225,9 @@ fn an_edge_list_is_charged_only_to_a_ledger_that_was_made_for_it() {
     simulate();
     assert_eq!(folder.spent("p/0.txt"), "0 of 1");
 
-    folder.run("ledger calls.txt --create 2", 0);
-    folder.run("degrees calls.txt --epsilon 0.5", 0);
-    assert_eq!(folder.spent("calls.txt"), "0.5 of 2");
+    drop(Ledger::create(folder.0.path().join("calls.ledger"), "2".parse().expect("an epsilon")).expect("a ledger"));
+    folder.refuses("degrees calls.txt --epsilon 0.5", "a run would publish who has an edge");
+    assert_eq!(folder.spent("calls.txt"), "0 of 2");
     folder.refuses("degrees calls.txt --epsilon 1 --run r --worker w --workers 1", "--to calls.part --replace");
 }
 
@@ -234,7 +235,7 @@ fn an_edge_list_is_charged_only_to_a_ledger_that_was_made_for_it() {
 fn a_part_is_replaced_only_by_its_own_party_and_with_its_ledger() {
     let folder = Folder::new();
     folder.write("people.csv", "name,worker\nann,north\nbo,north\ncy,south\ndi,south\n");
-    let part = "part calls.txt --vertices people.csv --worker north --to";
+    let part = "part calls.txt --accept-doubts --vertices people.csv --worker north --to";
     folder.run(&format!("{part} north.txt --budget 2"), 0);
     folder.spend("north.ledger", "0.5");
     folder.write("north.csv", "ann,bo\n");
@@ -248,8 +249,10 @@ fn a_part_is_replaced_only_by_its_own_party_and_with_its_ledger() {
     ] {
         folder.refuses(&format!("{part} {arguments}"), message);
     }
-    folder
-        .refuses("part calls.txt --vertices people.csv --own di --to north.txt --replace", "another party's partition");
+    folder.refuses(
+        "part calls.txt --vertices people.csv --own di --to north.txt --replace --accept-doubts",
+        "another party's partition",
+    );
     assert_eq!((folder.read("north.txt"), &*folder.read("north.csv")), (before, "ann,bo\n"));
 
     let (_, messages) = folder.run(&format!("{part} north.txt --replace"), 0);
@@ -311,34 +314,101 @@ fn contacts_that_are_not_declared_are_counted_and_can_be_left_out() {
 }
 
 #[test]
-fn a_new_ledger_beside_a_spent_one_for_the_same_vertices_gets_a_warning() {
+fn a_folder_has_one_ledger_for_each_vertex() {
     let folder = Folder::new();
-    let warns = |line: &str, spending: &str| {
-        let (_, messages) = folder.run(line, 0);
-        assert!(messages.contains(spending) && messages.contains("--replace"), "{line}: {messages}");
-    };
     folder.write("people.csv", "name,worker\nann,north\nbo,north\ncy,south\ndi,south\n");
-    folder.spend("p/0.ledger", "1");
-    warns("split calls.txt --vertices people.csv --to p", "0.ledger has spent 1 of 1 on some of the same vertices");
+    folder
+        .refuses("split calls.txt --vertices people.csv --to p", "0.ledger is the ledger of some of the same vertices");
+    assert!(!folder.0.path().join("p/north.ledger").exists());
 
-    let part = |worker: &str, to: &str| format!("part calls.txt --vertices people.csv --worker {worker} --to {to}.txt");
-    folder.run(&part("south", "south"), 0);
-    folder.spend("south.ledger", "0.5");
-    for harmless in [part("south", "south"), part("north", "north"), part("north", "north-june")] {
-        assert!(!folder.run(&harmless, 0).1.contains("has spent"), "{harmless}");
+    folder.write("mine.csv", "bo,cy\n");
+    let part = |worker: &str, to: &str| format!("part mine.csv --vertices people.csv --worker {worker} --to {to}.txt");
+    for harmless in [part("south", "south"), part("south", "south"), part("north", "north"), part("south", "q/south")] {
+        folder.run(&harmless, 0);
     }
-    warns(&part("south", "south-june"), "south.ledger has spent 0.5 of 1");
+    folder.refuses(&part("south", "south-june"), "south.ledger is the ledger of some of the same vertices");
     folder.write("copy.txt", &folder.read("south.txt"));
-    warns("ledger copy.txt --create 1", "south.ledger has spent 0.5 of 1");
+    folder.refuses("ledger copy.txt --create 1", "south.ledger is the ledger of some of the same vertices");
+    folder.spend("south.ledger", "0.5");
     folder.remove("south.txt");
-    warns(&part("south", "south-july"), "0.5 of 1 on a partition that is no longer there");
+    folder.refuses(&part("south", "south-july"), "a partition that is no longer there");
+}
+
+#[test]
+fn vertices_that_were_taken_from_the_edges_get_no_budget() {
+    let folder = Folder::new();
+    for line in [
+        "split calls.txt --workers 1 --to q",
+        "split calls.txt --workers 1 --to p --replace",
+        "ledger calls.txt --create 1",
+    ] {
+        folder.refuses(line, "every result would show who has an edge");
+    }
+    assert!(!folder.0.path().join("q").exists());
+}
+
+#[test]
+fn doubted_edges_get_a_budget_only_if_their_owner_insists() {
+    let folder = Folder::new();
+    folder.write("pairs.csv", "from,to,weight\nann,bo,1\nann,cy,0\n");
+    for (line, doubt) in [
+        ("split pairs.csv --workers 1 --to a", "a weight of 0"),
+        ("part pairs.csv --own ann --to b/ann.txt", "a weight of 0"),
+        ("part calls.txt --own di --to c/di.txt", "check --worker or --own"),
+    ] {
+        let line = format!("{line} --vertices all.txt");
+        let files = || fs::read_dir(&folder.0).expect("a folder").count();
+        let before = files();
+        folder.refuses(&line, doubt);
+        assert_eq!(files(), before, "{line}");
+        assert!(folder.run(&format!("{line} --accept-doubts"), 0).1.contains(doubt), "{line}");
+    }
+    assert!(folder.run("degrees pairs.csv --epsilon 1", 0).1.contains("warning: rows with a weight of 0"));
+}
+
+#[test]
+fn declaring_unusual_names_settles_the_doubts_about_them() {
+    let folder = Folder::new();
+    folder.write("odd.csv", "from,to\nAnn,ann\nJ.,Mallon J. J.\nNA,ann\n");
+    folder.write("odd-names.csv", "name\nAnn\nann\nJ.\n\"Mallon J. J.\"\nNA\nAnn;ann\n");
+    let split = "split odd.csv --vertices odd-names.csv --workers 1 --to";
+    assert!(!folder.run(&format!("{split} a"), 0).1.contains("warning"));
+    folder.write("odd.csv", &(folder.read("odd.csv") + "J.,Ann;ann\n"));
+    folder.refuses(&format!("{split} b"), "looks like a list");
+
+    folder.write("ratings.csv", "user_id,item_id\n1,2\n2,3\n");
+    folder.write("numbers.txt", "1\n2\n3\n");
+    let split = "split ratings.csv --vertices numbers.txt --workers 1 --to c";
+    folder.refuses(split, "two kinds of thing");
+    folder.run(&format!("{split} --columns 1,2"), 0);
+}
+
+#[test]
+fn names_from_other_parties_stay_text() {
+    let folder = Folder::new();
+    for (number, name) in ["=1+1", "@ann", "+1-555-0100", "-1+1"].into_iter().enumerate() {
+        folder.write("people.csv", &format!("name\nann\nbo\ncy\ndi\n{name}\n"));
+        folder.run(&format!("split calls.txt --vertices people.csv --workers 1 --to {number}"), 0);
+        folder.refuses(&format!("degrees {number}/0.txt --epsilon 0.5 --output d.csv"), "use .jsonl");
+        assert_eq!(folder.spent(&format!("{number}/0.txt")), "0 of 1");
+        folder.run(&format!("degrees {number}/0.txt --epsilon 0.5 --output d.jsonl"), 0);
+        assert!(folder.read("d.jsonl").contains(&format!("\"{name}\"")));
+        folder.run(&format!("histogram {number}/0.txt --epsilon 0.5 --output h.csv"), 0);
+    }
+    folder.write("teams.csv", "name,group\nann,=A1\nbo,=A1\ncy,red\ndi,red\n");
+    folder.refuses("groups p/0.txt --groups teams.csv --epsilon 1 --output g.csv", "use .jsonl");
+    assert_eq!(folder.spent("p/0.txt"), "0 of 1");
+
+    folder.write("odd.csv", "from,to\n-1,a\u{202e}b\n");
+    let (table, _) = folder.run("katz odd.csv --epsilon 1 --output k.csv", 0);
+    assert!(table.contains(r"a\u{202e}b") && folder.read("k.csv").contains("\n-1,"), "{table}");
 }
 
 #[test]
 fn replacing_parts_shows_what_each_ledger_has_spent() {
     let folder = Folder::new();
-    folder.run("split calls.txt --workers 2 --to q", 0);
+    folder.run("split calls.txt --vertices all.txt --workers 2 --to q", 0);
     folder.spend("q/1.ledger", "0.5");
-    let (_, messages) = folder.run("split calls.txt --workers 2 --to q --replace", 0);
+    let (_, messages) = folder.run("split calls.txt --vertices all.txt --workers 2 --to q --replace", 0);
     assert!(messages.contains("q/0.ledger has spent 0 of 1\nq/1.ledger has spent 0.5 of 1\n"), "{messages}");
 }

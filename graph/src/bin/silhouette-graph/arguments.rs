@@ -14,8 +14,8 @@ use crate::{
 const HELP: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
 
 const CONNECTION_HEADING: &str = "Connection options (with --run)";
-const TRUST: &str = "Which nodes to trust [default: majority for --queries and triangles if there are three or more \
-                     endpoints, else any-node]";
+const TRUST: &str = "Which nodes to trust [default: majority for --queries, triangles and clustering, which then need \
+                     three or more endpoints; else any-node]";
 
 /// Analyse a graph while protecting its edges with local differential privacy.
 ///

@@ -7,7 +7,7 @@ use clap::Args;
 use silhouette_graph::{Columns, Partition, Reading, Vertices};
 use silhouette_text::counted;
 
-use crate::progress::{Spinner, report, warn};
+use crate::progress::{Spinner, report};
 
 /// The arguments that name a graph's file.
 #[derive(Debug, Args)]
@@ -36,12 +36,12 @@ impl Input {
         Ok(Partition::open_among(&self.file, self.columns(), declared)?)
     }
 
-    /// Reads a whole graph, and reports what it has found.
-    pub(crate) fn read_whole(&self, declared: Option<&Vertices>) -> Result<Partition> {
+    /// Reads a whole graph, and reports what it has found. Also returns the doubts about that.
+    pub(crate) fn read_whole(&self, declared: Option<&Vertices>) -> Result<(Partition, Vec<String>)> {
         let (graph, reading) = self.read(declared)?;
         ensure!(graph.is_whole(), "{} is only one partition of a graph; give the whole graph", self.file.display());
         report_graph(&graph, reading.as_ref());
-        Ok(graph)
+        Ok((graph, reading.map(|reading| reading.doubts).unwrap_or_default()))
     }
 }
 
@@ -50,5 +50,4 @@ pub(crate) fn report_graph(graph: &Partition, reading: Option<&Reading>) {
     let (vertices, edges) =
         (counted(graph.vertices().len(), "vertex", "vertices"), counted(graph.edges(), "edge", "edges"));
     report(&format!("read {vertices} and {edges} from {}", reading.map_or("a partition", |reading| &reading.source)));
-    reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
 }

@@ -6,8 +6,8 @@ use anyhow::{Result, bail, ensure};
 use clap::{Args, value_parser};
 use silhouette_connection::Connection;
 use silhouette_graph::{
-    Epsilon, Ledger, Local, Origin, Partition, Reading, Run,
-    exchange::{AnyExchange, Warning},
+    Epsilon, Ledger, Local, Partition, Reading, Run,
+    exchange::AnyExchange,
     simulation::{Algorithm, Measure, Simulation},
 };
 
@@ -15,7 +15,7 @@ use crate::{
     destination::{Audience, Destination},
     input::{Input, report_graph},
     local::{Compute, simulate},
-    output::{Format, Rows},
+    output::{Format, Rows, check_csv_cell},
     progress::{Spinner, describe, report, report_workers, warn},
 };
 
@@ -54,7 +54,7 @@ pub(crate) struct Job {
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, requires = "run")]
     deadline: Option<Duration>,
     /// Read at most N neighbours of each vertex by private queries, instead of downloading each round. This suits
-    /// workers with few vertices. Name three or more endpoints, so that no single node decides the answers
+    /// workers with few vertices. It needs three or more endpoints, so that no single node decides the answers
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..), requires = "run")]
     pub(crate) queries: Option<u32>,
     /// Publish many values under one key, which is many times faster. Either all workers pass this flag or none does.
@@ -174,15 +174,10 @@ impl Job {
     }
 
     /// The run that the ledger pays for.
-    fn exchange(&self, graph: &Partition) -> Result<AnyExchange> {
+    fn exchange(&self) -> Result<AnyExchange> {
         let (run, worker, workers) = match (&self.run, &self.worker, &self.workers) {
             (Some(run), Some(worker), Some(workers)) => (run, worker, workers),
-            (None, ..) => {
-                if graph.origin() != Origin::Declared {
-                    warn(Warning::VerticesNotDeclared);
-                }
-                return Ok(AnyExchange::Memory(Local::alone(Local::new_name()?)));
-            }
+            (None, ..) => return Ok(AnyExchange::Memory(Local::alone(Local::new_name()?))),
             _ => bail!("--run needs --worker and --workers"),
         };
         let client = self.connection.client()?;
@@ -212,12 +207,21 @@ impl Job {
 }
 
 impl Task<'_> {
+    /// Refuses an output file in which one of these names would not stay text.
+    pub(crate) fn check_names(&self, names: &[String]) -> Result<()> {
+        let is_csv = self.destination.as_ref().is_some_and(|destination| destination.extension() == "csv");
+        names.iter().filter(|_| is_csv).try_for_each(|name| check_csv_cell(name))
+    }
+
     /// Runs an algorithm: `compute` is called for each worker of this process.
     pub(crate) async fn execute<F: Send + 'static>(
         self,
         algorithm: Algorithm,
         compute: impl Compute<F>,
     ) -> Result<Outcome<F>> {
+        if !matches!(algorithm, Algorithm::DegreeHistogram | Algorithm::EdgesBetweenGroups) {
+            self.check_names(self.graph.vertex_set().names().unwrap_or_default())?;
+        }
         let Self { job, graph, reading, destination } = self;
         let has_budget =
             reading.is_none() || job.local.is_none() && Partition::ledger_of_edge_list(job.input.file())?.is_some();
@@ -227,8 +231,7 @@ impl Task<'_> {
                 warn("this is not a simulation: publishing from a partition charges its ledger, and uses one worker");
             }
             let mut ledger = job.ledger()?;
-            reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
-            let found = compute(&job.exchange(&graph)?, &graph, &mut ledger, job.epsilon).await?;
+            let found = compute(&job.exchange()?, &graph, &mut ledger, job.epsilon).await?;
             if !job.is_worker() {
                 report(&format!("the ledger has spent {} of {}", ledger.spent(), ledger.budget()));
             }
@@ -236,6 +239,7 @@ impl Task<'_> {
         }
 
         report_graph(&graph, reading.as_ref());
+        reading.iter().flat_map(|reading| &reading.doubts).for_each(warn);
         report_workers(algorithm, job.local.unwrap_or(1) as usize, graph.vertices().len(), "--local");
         let found = simulate(&graph, job.local, job.epsilon, compute).await?;
         let _spinner = Spinner::new("comparing with the exact result");

@@ -2,10 +2,11 @@
 
 use std::io::{self, Write as _};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use comfy_table::{CellAlignment, ContentArrangement, presets};
 use serde_json::{Map, Value, json};
 use silhouette_graph::Vertices;
+use silhouette_text::printable;
 
 use crate::{
     destination::{Audience, Destination},
@@ -83,7 +84,10 @@ impl Rows {
         match format {
             Format::Table => Ok(self.table().into_bytes()),
             Format::Tsv => self.separated(b'\t'),
-            Format::Csv => self.separated(b','),
+            Format::Csv => {
+                self.rows.iter().flatten().filter_map(Value::as_str).try_for_each(check_csv_cell)?;
+                self.separated(b',')
+            }
             Format::Jsonl => {
                 let mut lines = Vec::new();
                 for row in &self.rows {
@@ -110,7 +114,8 @@ impl Rows {
         // Output to a pipe must not depend on the width of a terminal.
         table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
         table.set_header(self.columns.iter().map(|name| name.to_uppercase()));
-        table.add_rows(self.rows.iter().map(|row| row.iter().map(text)));
+        // Other parties have chosen the names.
+        table.add_rows(self.rows.iter().map(|row| row.iter().map(|value| printable(&text(value)))));
         for (index, column) in table.column_iter_mut().enumerate() {
             column.set_padding((0, GAP));
             if self.rows.iter().all(|row| row.get(index).is_none_or(|value| !value.is_string())) {
@@ -119,6 +124,16 @@ impl Rows {
         }
         table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
     }
+}
+
+/// Refuses text that a spreadsheet would evaluate. An apostrophe before it would silently break joins on that name.
+pub(crate) fn check_csv_cell(text: &str) -> Result<()> {
+    let is_negative_number = text.starts_with('-') && text.parse::<i64>().is_ok();
+    ensure!(
+        is_negative_number || !text.trim_start().starts_with(['=', '+', '-', '@']),
+        "a spreadsheet would take the name {text:?} for a formula, so it is not written as CSV; use .jsonl instead"
+    );
+    Ok(())
 }
 
 /// A reader that has gone, such as `head`, is not a failure.

@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, value_parser};
-use silhouette_graph::{EdgeList, Epsilon, Origin, Partition, PartitionError, Undeclared, VertexList, privacy::Entry};
+use silhouette_graph::{
+    EdgeList, Epsilon, Findings, Partition, PartitionError, Undeclared, VertexList, privacy::Entry,
+};
 use silhouette_text::{SizeLimit, counted};
 
 use crate::{
@@ -27,11 +29,19 @@ struct Saving {
     /// Skip edges to vertices that are not listed in --vertices
     #[arg(long, requires = "vertices")]
     skip_undeclared: bool,
+    /// Use the edges as they were read, although they look misread or incomplete
+    #[arg(long)]
+    accept_doubts: bool,
 }
 
 impl Saving {
     fn new_budget(&self) -> Result<Epsilon> {
         Ok(self.budget.map_or_else(|| "1".parse(), Ok)?)
+    }
+
+    fn settle(&self, findings: Findings) -> Result<()> {
+        findings.settle(self.accept_doubts)?.iter().for_each(warn);
+        Ok(())
     }
 
     const fn undeclared(&self) -> Undeclared {
@@ -56,8 +66,8 @@ Examples:
 pub(crate) struct Split {
     #[command(flatten)]
     input: Input,
-    /// Public list of vertices, one per line, each optionally followed by its worker. Without this list, the vertices
-    /// are taken from the edges, which reveals who has at least one edge
+    /// Public list of vertices, one per line, each optionally followed by its worker. An edge list needs it, since
+    /// vertices that are taken from the edges reveal who has an edge
     #[arg(long, value_name = "FILE")]
     vertices: Option<PathBuf>,
     /// How many partitions to make, unless --vertices names the workers
@@ -74,11 +84,12 @@ pub(crate) struct Split {
 impl Split {
     pub(crate) fn run(self) -> Result<()> {
         let list = self.vertices.as_deref().map(read_vertices).transpose()?;
-        let mut graph = self.input.read_whole(list.as_ref().map(VertexList::vertices))?;
+        let (mut graph, doubts) = self.input.read_whole(list.as_ref().map(VertexList::vertices))?;
+        self.saving.settle(Findings { doubts, ..Findings::default() })?;
         if let Some(list) = &list {
-            let warnings;
-            (graph, warnings) = graph.among(list.vertices(), self.saving.undeclared())?;
-            warnings.iter().for_each(warn);
+            let findings;
+            (graph, findings) = graph.among(list.vertices(), self.saving.undeclared())?;
+            self.saving.settle(findings)?;
         }
         let named = list.as_ref().map(VertexList::workers).filter(|workers| !workers.is_empty());
         let parts = match (named, self.workers) {
@@ -97,19 +108,11 @@ impl Split {
             "with these ledgers; never copy them over ledgers that have spent more".to_owned()
         } else {
             let budget = self.saving.new_budget()?;
-            let forgotten = graph.forgotten_spending_in(&self.to);
             Partition::save_all(&parts, &self.to, budget)?;
-            forgotten.iter().for_each(warn);
             format!("each with a budget of {budget}")
         };
         let vertices = counted(graph.vertices().len(), "vertex", "vertices");
         report(&format!("{vertices} in {}, {ledgers}", counted(parts.len(), "partition", "partitions")));
-        if graph.origin() != Origin::Declared {
-            warn(
-                "the vertices were taken from the edges, so a run reveals who has at least one edge; declare them \
-                 with --vertices",
-            );
-        }
         Ok(())
     }
 }
@@ -183,10 +186,10 @@ impl Part {
             SizeLimit::half_of_memory().read_file(file).with_context(|| format!("cannot read {}", file.display()))?;
         let (edges, reading) = EdgeList::parse_own(&content, self.input.columns(), list.vertices())
             .with_context(|| file.display().to_string())?;
-        reading.doubts.iter().for_each(warn);
-        let (graph, warnings) = Partition::of_party_with(&edges, &list, &own, self.saving.undeclared())
+        self.saving.settle(Findings { doubts: reading.doubts, ..Findings::default() })?;
+        let (graph, findings) = Partition::of_party_with(&edges, &list, &own, self.saving.undeclared())
             .with_context(|| file.display().to_string())?;
-        warnings.iter().for_each(warn);
+        self.saving.settle(findings)?;
         let ledger = if self.saving.replace {
             let (budget, warnings) = graph.replace(&self.to, self.saving.budget)?;
             warnings.iter().for_each(warn);
@@ -194,9 +197,7 @@ impl Part {
             format!("its earlier ledger, with a budget of {budget}")
         } else {
             let budget = self.saving.new_budget()?;
-            let forgotten = graph.forgotten_spending(&self.to);
             graph.save(&self.to, budget)?;
-            forgotten.iter().for_each(warn);
             format!("a budget of {budget}")
         };
         // Like a run, this prints no exact figure of the edges.
@@ -240,12 +241,7 @@ impl Ledger {
     pub(crate) fn run(self) -> Result<()> {
         let path = Partition::ledger_of(&self.file);
         if let Some(budget) = self.create {
-            // If the partition does not exist, its name was probably mistyped.
-            let graph = Partition::open(&self.file)?;
-            if graph.origin() == Origin::OwnEdges {
-                warn("this is an edge list, which a run over a cluster refuses; see silhouette-graph part");
-            }
-            graph.forgotten_spending(&self.file).iter().for_each(warn);
+            Partition::open(&self.file)?.check_new_ledger(&self.file)?;
             silhouette_graph::Ledger::create(&path, budget)?;
         }
         let (budget, entries) = silhouette_graph::Ledger::read(path)?;

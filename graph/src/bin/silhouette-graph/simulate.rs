@@ -13,7 +13,7 @@ use crate::{
     destination::{Audience, Destination},
     input::Input,
     output::{Format, Rows, figure},
-    progress::{Spinner, report, report_workers},
+    progress::{Spinner, report, report_workers, warn},
     summary::report_own_degrees,
 };
 
@@ -110,7 +110,8 @@ impl Simulate {
             (_, true) => bail!("--publish is only for cores; the other algorithms always publish, so leave it out"),
         });
         let file = self.input.file();
-        let graph = self.input.read_whole(None)?;
+        let (graph, doubts) = self.input.read_whole(None)?;
+        doubts.iter().for_each(warn);
         let picture =
             self.plot.as_ref().map(|path| Destination::new(path, file, graph.vertex_set(), ".svg")).transpose()?;
         let read_groups = |path| Groups::read(path, self.by.as_deref(), graph.vertex_set());

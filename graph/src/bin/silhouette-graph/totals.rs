@@ -138,6 +138,7 @@ impl Groups {
         }
         let task = self.job.read()?;
         let groups = silhouette_graph::Groups::read(&self.list, self.by.as_deref(), task.graph.vertex_set())?;
+        task.check_names(groups.names())?;
         let shared = groups.clone();
         let publish = async move |run: &_, graph: &_, ledger: &mut _, epsilon| {
             edges_between_groups(run, graph, ledger, epsilon, &shared).await

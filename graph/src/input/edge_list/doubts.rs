@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use unicode_normalization::UnicodeNormalization as _;
+
 use super::{
     Shape,
     columns::Body,
@@ -75,9 +77,9 @@ fn different_kinds(body: &Body<'_, '_>, rows: &[Row<'_>], ends: [usize; 2]) -> O
     const ADVICE: &str = "check that both are vertices, and choose them with --columns (columns= in Python)";
     const MERGED: &str = "equal numbers were read as one vertex; give one kind a prefix, or if they are one, pass --columns \
          (columns= in Python)";
-    let [ones, others] = body.hints.declared.is_none().then(|| ends.map(|column| values(rows, column)))?;
+    let [ones, others] = ends.map(|column| values(rows, column));
     let is_numeric = |values: &HashSet<&str>| values.iter().filter(|value| is_id(value)).count() * 2 > values.len();
-    if overlap(&ones, &others) <= 0.05 && is_numeric(&ones) != is_numeric(&others) {
+    if body.hints.declared.is_none() && overlap(&ones, &others) <= 0.05 && is_numeric(&ones) != is_numeric(&others) {
         return Some(format!("one end of the edges has numbers and the other has text; {ADVICE}"));
     }
     let (one, other) = (body.titles.get(ends[0])?, body.titles.get(ends[1])?);
@@ -111,23 +113,29 @@ pub(super) fn weight(field: &str) -> Option<f64> {
     }
 }
 
-/// Points out names that may be one vertex, several, or none.
-pub(super) fn about_names(vertices: &Vertices) -> Vec<String> {
+/// Points out names that may be one vertex, several, or none. Declaring a name settles that, unless nobody would choose it:
+/// if it consists of other vertices, or differs from one only in the encoding of accents.
+pub(crate) fn about_names(vertices: &Vertices, declared: Option<&Vertices>) -> Vec<String> {
+    let is_declared = |name: &str| declared.is_some_and(|declared| declared.find(name).is_some());
+    let are_distinct =
+        |[one, other]: &[&String; 2]| is_declared(one) && is_declared(other) && one.nfc().ne(other.nfc());
     let names = vertices.names().unwrap_or_default();
-    let alike = find_alike(names).map(|[one, other]| {
+    let alike = find_alike(names).filter(|pair| !are_distinct(pair)).map(|[one, other]| {
         format!("{one:?} and {other:?} were read as two vertices; if they are one, spell them alike")
     });
     // Names often have spaces, and sometimes a comma, so more of their parts must be vertices.
     let is_list = |name: &&String| {
         [(';', 1), ('|', 1), (',', 2), (' ', 2)].into_iter().any(|(separator, least)| {
             let parts = name.split(separator).map(|part| part.trim_matches([' ', '[', ']', '{', '}', '\'', '"']));
+            let least =
+                if is_declared(name) { parts.clone().filter(|part| !part.is_empty()).count().max(2) } else { least };
             name.contains(separator) && parts.filter(|part| vertices.find(part).is_some()).count() >= least
         })
     };
     let list = names.iter().filter(is_list).min_by_key(|name| name.len()).map(|name| {
         format!("{name:?} was read as one vertex, but looks like a list of several; if it is, write one edge per line")
     });
-    let missing = MISSING.iter().find(|name| vertices.find(name).is_some());
+    let missing = MISSING.iter().find(|name| vertices.find(name).is_some() && !is_declared(name));
     let missing =
         missing.map(|name| format!("{name:?} was read as a vertex; if it means that there is none, leave it empty"));
     [alike, list, missing].into_iter().flatten().collect()

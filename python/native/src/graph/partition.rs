@@ -22,6 +22,7 @@ struct Saving {
     budget: Option<ExactEpsilon>,
     replace: bool,
     skip_undeclared: bool,
+    accept_doubts: bool,
 }
 
 impl Saving {
@@ -84,11 +85,11 @@ impl Partition {
             let find = |name: String| list.vertices().find(&name).ok_or(PartitionError::Undeclared(name));
             let mut own = own.into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
             own.extend(worker.and_then(|worker| list.workers().get(&worker)).into_iter().flatten());
-            let (graph, mut warnings) = Graph::of_party_with(&edges, &list, &own, saving.undeclared())?;
+            let (graph, findings) = Graph::of_party_with(&edges, &list, &own, saving.undeclared())?;
+            let mut warnings = findings.settle(saving.accept_doubts)?;
             if saving.replace {
                 warnings.extend(graph.replace(path, saving.budget())?.1);
             } else {
-                warnings.extend(graph.forgotten_spending(&path));
                 graph.save(path, saving.new_budget()?)?;
             }
             Ok::<_, Failure>(warnings)
@@ -107,8 +108,9 @@ impl Partition {
         let (graph, list) = (Arc::clone(&self.0), list.map(|list| Arc::clone(&list.0)));
         start_blocking(py, move || {
             let declared = list.as_ref().map(|list| graph.among(list.vertices(), saving.undeclared())).transpose()?;
-            let (declared, warnings) = declared.unzip();
-            let (graph, mut warnings) = (declared.as_ref().unwrap_or(&graph), warnings.unwrap_or_default());
+            let (declared, findings) = declared.unzip();
+            let (graph, warnings) =
+                (declared.as_ref().unwrap_or(&graph), findings.unwrap_or_default().settle(saving.accept_doubts)?);
             let parts = match list.filter(|list| !list.workers().is_empty()) {
                 Some(list) => graph.named_parts(list.workers())?,
                 None => graph.numbered_parts(workers.unwrap_or(1)),
@@ -116,7 +118,6 @@ impl Partition {
             let files = if saving.replace {
                 Graph::replace_all(&parts, &to, saving.budget(), Ledger::borrow)?
             } else {
-                warnings.extend(graph.forgotten_spending_in(&to));
                 Graph::save_all(&parts, &to, saving.new_budget()?)?
             };
             Ok::<_, Failure>((files, warnings))

@@ -7,7 +7,7 @@ use pyo3::prelude::*;
 use silhouette_graph::{
     AlgorithmError, Computation, Exchange as _, ExchangeError, Local, Plan, Private as Release, Sensitivity,
     algorithms::{self, Bin, Estimate},
-    exchange::{AnyExchange, Warning},
+    exchange::AnyExchange,
 };
 
 use super::{ExactEpsilon, Groups, Ledger, Numbers, Partition};
@@ -108,10 +108,7 @@ impl Run {
         }
         let warnings = Arc::new(Mutex::new(Vec::new()));
         let collected = Arc::clone(&warnings);
-        // Python warns of undeclared vertices itself, before the call begins.
-        let run = run.on_warning(move |warning| {
-            collected.lock().extend((*warning != Warning::VerticesNotDeclared).then(|| warning.to_string()));
-        });
+        let run = run.on_warning(move |warning| collected.lock().push(warning.to_string()));
         let run = run.on_progress(move |now| progress.get().set(now.published.into(), now.workers.into()));
         Ok(Self {
             exchange: AnyExchange::Cluster(run.on_long_wait(|sentence| log_warning("silhouette_graph", sentence))),

@@ -1,6 +1,7 @@
 """What the graph library computes, with networkx as oracle."""
 
 import multiprocessing
+import os
 import pickle
 import subprocess
 import sys
@@ -14,6 +15,8 @@ import numpy as np
 import pytest
 
 import silhouette_graph as sg
+from nodes import PROGRAMS
+from silhouette_client import LocalNode
 
 NOISELESS = 100_000
 """An epsilon for which noise is 0, but for a chance of less than e^-1000."""
@@ -205,9 +208,9 @@ def test_only_private_values_are_published(friends: nx.Graph) -> None:
     with pytest.raises(TypeError):
         run.publish(part, part.degrees)  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="whole numbers"):
-        run.release(part, "halves", part.degrees / 2, epsilon=1)
+        run.release(part, "halves", part.degrees / 2, epsilon=1, sensitivity=1)
     with pytest.raises(sg.GraphError):
-        run.publish(part, run.release(part, "short", [1, 2], epsilon=1))
+        run.publish(part, run.release(part, "short", [1, 2], epsilon=1, sensitivity=1))
     run.publish(part, run.release(part, "degrees", part.degrees, epsilon=NOISELESS, sensitivity=1))
     assert run.all(part, "degrees").value.tolist() == part.degrees.tolist()
     sums = [int(values.sum()) for values in run.neighbours(part, "degrees")]
@@ -216,16 +219,24 @@ def test_only_private_values_are_published(friends: nx.Graph) -> None:
 
 def test_private_queries_read_the_same_as_downloads_and_mark_what_they_cap(endpoint: str, tmp_path: Path) -> None:
     part = sg.Partition(*split(nx.star_graph(4), tmp_path, 1, "1000000"))
-    with sg.connect(endpoint, run="star", worker="w0", workers=1, queries=3) as run, pytest.warns(sg.GraphWarning):
+    with sg.connect(endpoint, run="star", worker="w0", workers=1, queries=3, trust="any-node") as run:
         cores = run.core_numbers(part, epsilon=NOISELESS)
     assert (cores.value.tolist(), cores.capped.tolist()) == ([1] * 5, [True] + [False] * 4)
 
 
-def test_few_queries_give_high_core_numbers_and_warn_of_a_single_node(endpoint: str, tmp_path: Path) -> None:
+def test_a_single_endpoint_is_trusted_only_on_request_or_if_it_is_the_programs_own(
+    endpoint: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     part = sg.Partition(*split(nx.complete_graph(9), tmp_path, 1, "1000000"))
-    run = sg.connect(endpoint, run="clique", worker="w0", workers=1, queries=2)
-    with run, pytest.warns(sg.GraphWarning, match="a single node decides"):
-        assert run.core_numbers(part, epsilon=NOISELESS).value.tolist() == [8] * 9
+    monkeypatch.setenv("PATH", str(PROGRAMS), prepend=os.pathsep)
+    with LocalNode() as node:
+        for queries, call in [(2, sg.Run.core_numbers), (None, sg.Run.triangles)]:
+            run = sg.connect(endpoint, run="clique", worker="w0", workers=1, queries=queries)
+            with run, pytest.raises(ValueError, match='trust="any-node"'):
+                call(run, part, epsilon=NOISELESS)
+        assert part.spent == 0
+        with sg.connect(node.endpoint, run="clique", worker="w0", workers=1, queries=2) as run:
+            assert run.core_numbers(part, epsilon=NOISELESS).value.tolist() == [8] * 9
     assert [release.round for release in part.releases] == ["degrees"]
 
 

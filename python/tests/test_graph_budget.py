@@ -9,6 +9,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
+from functools import partial
 from logging.handlers import QueueHandler
 from pathlib import Path
 from queue import Queue
@@ -159,11 +160,37 @@ def test_a_ledger_that_was_made_again_is_the_one_that_is_charged(tmp_path: Path)
     assert reason(caught) == "LEDGER_REPLACED"
 
 
-def test_parts_without_declared_vertices_warn(tmp_path: Path) -> None:
-    with pytest.warns(sg.GraphWarning, match="vertices="):
-        [file] = sg.split([(1, 2)], 1, tmp_path, budget=1)
-    with pytest.warns(sg.GraphWarning, match="vertices="):
+def test_vertices_that_were_taken_from_the_edges_spend_no_ledger(tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match="vertices="):
+        sg.split([(1, 2)], 1, tmp_path, budget=1)
+    assert not list(tmp_path.iterdir())
+    [file] = sg.split([(1, 2)], 1, tmp_path, vertices=[1, 2], budget=1)
+    file.write_text(file.read_text().replace("vertices: ", "vertices: +"))
+    with pytest.raises(sg.GraphError) as caught:
         sg.in_memory().degrees(sg.Partition(file), epsilon=1)
+    assert reason(caught) == "VERTICES_NOT_DECLARED"
+
+
+def test_doubted_edges_get_a_ledger_only_if_their_owner_insists(tmp_path: Path) -> None:
+    pairs, people = pd.DataFrame({"from": [1, 2], "to": [2, 3], "weight": [1, 0]}), [1, 2, 3]
+    pairs.to_csv(file := tmp_path / "pairs.csv", index=False)
+    with pytest.warns(sg.GraphWarning, match="weight of 0"):
+        simulated = sg.Partition.from_edges(pairs)
+    calls: list[Any] = [
+        partial(sg.split, pairs, 1, tmp_path / "a", budget=1),
+        partial(sg.split, file, 1, tmp_path / "b", budget=1),
+        partial(sg.split, simulated, 1, tmp_path / "c", budget=1),
+        partial(sg.Partition.create, tmp_path / "d/0.txt", pairs, own=people, budget=1),
+        partial(sg.Partition.create, tmp_path / "e/0.txt", file, own=people, budget=1),
+        partial(sg.Partition.from_edges, pairs, ledger=tmp_path / "a/0.ledger"),
+    ]
+    for call in calls:
+        before = set(tmp_path.iterdir())
+        with pytest.raises(ValueError, match=r"weight of 0.*accept_doubts=True"):
+            call(vertices=people)
+        assert set(tmp_path.iterdir()) == before
+        with pytest.warns(sg.GraphWarning, match="weight of 0"):
+            call(vertices=people, accept_doubts=True)
 
 
 def test_an_edge_list_never_uses_the_ledger_of_a_part(tmp_path: Path) -> None:
@@ -199,17 +226,17 @@ def test_the_new_owner_of_a_vertex_inherits_what_was_spent(tmp_path: Path) -> No
     assert [(part.spent, part.budget) for part in parts] == [(Decimal("1.5"), 2)] * 2
 
 
-def test_vertices_from_a_partys_own_graph_warn(tmp_path: Path) -> None:
+def test_vertices_from_a_partys_own_graph_are_refused(tmp_path: Path) -> None:
     mine = nx.star_graph(6)
-    with pytest.warns(sg.GraphWarning, match="who its contacts are"):
+    with pytest.raises(ValueError, match="who its contacts are"):
         sg.Partition.create(tmp_path / "a.txt", mine, vertices=mine.nodes, own=[0], budget=1)
     sg.Partition.create(tmp_path / "b.txt", mine, vertices=range(20), own=[0], budget=1)
 
 
-def test_a_new_ledger_beside_a_spent_one_for_the_same_vertices_warns(tmp_path: Path) -> None:
-    sg.in_memory().degrees(sg.Partition(*sg.split([(1, 2)], 1, tmp_path, vertices=[1, 2], budget=1)), epsilon=1)
-    warning = r"0\.ledger has spent 1 of 1 .*replace=True"
-    with pytest.warns(sg.GraphWarning, match=warning):
+def test_a_folder_has_one_ledger_for_each_vertex(tmp_path: Path) -> None:
+    sg.split([(1, 2)], 1, tmp_path, vertices=[1, 2], budget=1)
+    message = r"0\.ledger is the ledger of some of the same vertices.*replace=True"
+    with pytest.raises(ValueError, match=message):
         sg.split([(1, 2)], to=tmp_path, vertices={1: "north", 2: "south"}, budget=1)
-    with pytest.warns(sg.GraphWarning, match=warning):
+    with pytest.raises(ValueError, match=message):
         sg.Partition.create(tmp_path / "june.txt", [(1, 2)], vertices=[1, 2], own=[1, 2], budget=1)

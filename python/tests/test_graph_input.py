@@ -180,16 +180,16 @@ OUTGOING = list(PAYMENTS.out_edges(SOUTH))
 
 
 @pytest.mark.parametrize(
-    ("edges", "warning"),
+    ("edges", "doubt"),
     [
-        (OUTGOING, "incoming edges may be missing.*replace=True"),
+        (OUTGOING, "incoming edges may be missing.*accept_doubts=True"),
         (nx.DiGraph(OUTGOING), "incoming edges may be missing"),
         (pd.DataFrame(list(PAYMENTS.in_edges(SOUTH)), columns=["from", "to"]), "outgoing edges may be missing"),
         ([], "none of this party's vertices has an edge"),
     ],
 )
-def test_an_incomplete_export_is_doubted(edges: Any, warning: str, tmp_path: Path) -> None:
-    with pytest.warns(sg.GraphWarning, match=warning):
+def test_an_incomplete_export_is_refused(edges: Any, doubt: str, tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match=doubt):
         sg.Partition.create(tmp_path / "south.txt", edges, vertices=OWNERS, worker="south", budget=1)
 
 
@@ -204,7 +204,7 @@ def test_an_undirected_graph_is_not_taken_for_an_export_of_one_direction(tmp_pat
 
 def test_declared_vertices_do_not_hide_a_wrong_column_of_a_whole_graph(tmp_path: Path) -> None:
     rows = [(index // 200, one, other) for index, (one, other) in enumerate(PAYMENTS.edges) if other > 0]
-    with pytest.warns(sg.GraphWarning, match=r"columns=\(2, 3\)"):
+    with pytest.raises(ValueError, match=r"columns=\(2, 3\)"):
         sg.split(rows, to=tmp_path, vertices=OWNERS, budget=1)
 
 

@@ -2,7 +2,6 @@
 
 import pickle
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -58,33 +57,16 @@ def test_wrong_labels_are_refused_for_free_and_not_shown(argument: str, labels: 
     assert (caught.value.reason, part.spent, "secret" in str(caught.value)) == ("VALUES_MISFIT", 0, False)
 
 
-@pytest.mark.parametrize("names", [[2, 0, 1], ["cy", "ann", "bo"]], ids=str)
+@pytest.mark.parametrize("names", [[2, 0, 1], [0, 1, 2], ["cy", "ann", "bo"]], ids=str)
 @pytest.mark.parametrize("argument", ["values", "sensitivity"])
-def test_a_list_warns_once_if_networkx_has_another_order(argument: str, names: list[Any], tmp_path: Path) -> None:
+def test_a_list_is_refused_in_any_order_of_networkx(argument: str, names: list[Any], tmp_path: Path) -> None:
     star = nx.star_graph(names)
     own = sg.Partition.create(tmp_path / "own.txt", star, vertices=names, own=names, budget=10 * NOISELESS)
     for part in (whole(star), whole(nx.to_dict_of_lists(star)), pickle.loads(pickle.dumps(whole(star))), own):
-        assert released(part, part.degrees) == [1, 1, 2]
-        arguments = {"values": star.degree, argument: [star.degree(vertex) for vertex in star]}
-        with pytest.warns(sg.GraphWarning, match=f"{argument}= is a list.*pass a dictionary") as caught:
-            first = released(part, **arguments)
-        assert caught[0].filename == __file__
-        assert released(part, **arguments) == first
-
-
-@pytest.mark.usefixtures("endpoint")
-def test_a_list_does_not_warn_if_a_partys_own_vertices_are_in_order(tmp_path: Path) -> None:
-    owners = {11: "south", 9: "north", 10: "north"}
-    star = nx.star_graph(owners)
-
-    def work(party: str) -> list[int]:
-        part = sg.Partition.create(tmp_path / f"{party}.txt", star, vertices=owners, worker=party, budget=NOISELESS)
-        degrees = [star.degree(vertex) for vertex in star if owners[vertex] == party]
-        with sg.connect(run="in-order", worker=party, workers=2, deadline=60) as run:
-            return run.release(part, "own", degrees, epsilon=NOISELESS, sensitivity=1).values.tolist()
-
-    with ThreadPoolExecutor() as threads:
-        assert list(threads.map(work, ["north", "south"])) == [[1, 1], [2]]
+        with pytest.raises(TypeError, match=f"{argument}= is a list.*pass a dictionary"):
+            released(part, **{"values": star.degree, argument: [star.degree(vertex) for vertex in star]})
+        assert part.spent == 0
+        assert released(part, part.degrees) == part.degrees.tolist()
 
 
 def test_a_series_whose_index_only_counts_rows_is_refused() -> None:
@@ -93,14 +75,14 @@ def test_a_series_whose_index_only_counts_rows_is_refused() -> None:
 
 
 def test_each_vertex_gets_the_noise_of_its_own_sensitivity() -> None:
-    part = whole(nx.path_graph(3))
+    part = whole([(0, 1), (1, 2)])
     for sensitivity in ([1, 1, 2**40], pd.Series({2: 2**40, 0: 1, 1: 1})):
         assert np.flatnonzero(released(part, [0, 0, 0], sensitivity)).tolist() == [2]
 
 
-def test_an_omitted_sensitivity_warns() -> None:
-    with pytest.warns(sg.GraphWarning, match="without sensitivity="):
-        sg.in_memory().release(whole([(1, 2)]), "own", [1000, 1000], epsilon=1)
+def test_an_omitted_sensitivity_is_refused() -> None:
+    with pytest.raises(TypeError, match="sensitivity"):
+        sg.in_memory().release(whole([(1, 2)]), "own", [1000, 1000], epsilon=1)  # type: ignore[call-arg]
 
 
 def test_only_whole_numbers_and_booleans_get_noise() -> None:
@@ -147,14 +129,13 @@ def test_groups_and_matrices_keep_their_labels() -> None:
         assert sg.in_memory().edges_between_groups(part, groups, epsilon=NOISELESS)["north", "north"] == 1
 
 
-@pytest.mark.filterwarnings("ignore:a single node decides")
 @pytest.mark.usefixtures("endpoint")
 @pytest.mark.parametrize("packed", [False, True])
 @pytest.mark.parametrize("queries", [None, 4])
 def test_neighbours_say_which_vertices_they_are(queries: int | None, packed: bool, tmp_path: Path) -> None:
     values = {name: ord(name) for name in "abcdefgh"}
     part = sg.Partition(*sg.split(nx.star_graph(values), 1, tmp_path, vertices=list(values), budget=NOISELESS))
-    with sg.connect(run=tmp_path.name, worker="w0", workers=1, queries=queries, packed=packed) as run:
+    with sg.connect(run=tmp_path.name, worker="w0", workers=1, queries=queries, packed=packed, trust="any-node") as run:
         run.publish(part, run.release(part, "own", values, epsilon=NOISELESS, sensitivity=1))
         neighbours = run.neighbours(part, "own")
     assert len(neighbours[0]) == (queries or 7)

@@ -114,7 +114,7 @@ def together(parts: list[Path], step: Any) -> list[Any]:
 def test_a_plan_that_one_party_cannot_pay_in_full_or_does_not_share_costs_nothing(parts: list[Path]) -> None:
     path = parts[0].parents[1] / "own/0.txt"
     with pytest.warns(sg.GraphWarning, match="has an edge"):
-        poor = sg.Partition.create(path, [], vertices=OWNERS, worker=OWNERS[0], budget=0.9)
+        poor = sg.Partition.create(path, [], vertices=OWNERS, worker=OWNERS[0], budget=0.9, accept_doubts=True)
     errors = together(
         parts, lambda run, graph: run.plan(poor if 0 in graph.vertices else graph, "own", dict.fromkeys("abcd", 0.25))
     )

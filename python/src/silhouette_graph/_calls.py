@@ -1,5 +1,6 @@
 """What runs share, whether their calls are waited for or awaited."""
 
+import gc
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -7,7 +8,7 @@ from decimal import Decimal
 from difflib import get_close_matches
 from typing import Any, Generic, TypeVar
 
-from silhouette_client import Client, ConnectionOptions, _native
+from silhouette_client import Client, ConnectionOptions, LocalNode, _native
 from silhouette_client import connect as connect_client
 
 from ._input import Array
@@ -128,7 +129,7 @@ class Calls:
         return Call(future, lambda agreed: self.plans.update(dict.fromkeys(epsilons, Plan(agreed, epsilons, counts))))
 
     def release(
-        self, graph: Partition, round: str, values: Numbers, epsilon: Epsilon | None, sensitivity: Numbers | None
+        self, graph: Partition, round: str, values: Numbers, epsilon: Epsilon | None, sensitivity: Numbers
     ) -> Call[_native.Private]:
         """Starts `Run.release`."""
         self.refuse_totals(round)
@@ -180,6 +181,12 @@ class Calls:
         return Call(self.native.all(graph._native, round), lambda values: VertexValues(graph.all_vertices, values))
 
 
+def is_own_node(endpoints: str | list[str] | None) -> bool:
+    """Returns whether the only endpoint is a `LocalNode` of this program. A local port alone could lead anywhere."""
+    nodes = (each for each in gc.get_referrers(LocalNode) if type(each) is LocalNode)
+    return any(endpoints in (node.endpoint, [node.endpoint]) for node in nodes if hasattr(node, "endpoint"))
+
+
 def join(
     endpoints: str | Iterable[str] | None,
     run: str,
@@ -193,6 +200,9 @@ def join(
     """Joins a run on a cluster."""
     if queries is not None and queries < 1:
         raise ValueError("queries is a number from 1")
+    endpoints = endpoints if endpoints is None or isinstance(endpoints, str) else list(endpoints)
+    if "trust" not in options and is_own_node(endpoints):
+        options["trust"] = "any-node"
     client, progress = connect_client(endpoints, **options), _native.Progress()
     native = _native.Run.join(client._native, run, worker, workers, (queries, packed), deadline, progress)
     return Calls(native, progress, client)

@@ -12,8 +12,6 @@ import numpy.typing as npt
 from silhouette_client import _native
 from silhouette_client._progress import result
 
-from .errors import warn
-
 File: TypeAlias = str | PathLike[str]
 Columns: TypeAlias = tuple[Hashable, Hashable] | list[Hashable] | str
 Array: TypeAlias = npt.NDArray[Any]
@@ -54,6 +52,10 @@ class Edges(NamedTuple):
             vertices = vertices[:0]
         ends = np.column_stack([ones.astype("<u8"), others.astype("<u8")]).tobytes()
         return result(_native.EdgeList.of_arrays(list(names) or None, vertices.astype("<u8").tobytes(), ends))
+
+
+Reading: TypeAlias = tuple[Edges, list[str]]
+"""Edges, and the doubts about how they were read."""
 
 
 def are_numbers(array: Array) -> bool:
@@ -110,7 +112,7 @@ def with_index(given: Any) -> Any:
     return given.to_pandas() if has_labels else given
 
 
-def read_edges(graph: Any, columns: Columns | None = None, declared: Declared = None) -> Edges:
+def read_edges(graph: Any, columns: Columns | None = None, declared: Declared = None) -> Reading:
     """Returns the edges of a networkx graph, a frame, a matrix, an `edge_index`, rows or a dictionary of neighbours."""
     graph = with_index(graph)
     if hasattr(graph, "columns") and (hasattr(graph, "iloc") or hasattr(graph, "get_column")):
@@ -124,11 +126,11 @@ def read_edges(graph: Any, columns: Columns | None = None, declared: Declared = 
         raise TypeError("columns are for files, data frames and rows")
     if is_graph:
         ones, others = as_array(iter(graph.edges())).reshape(-1, 2).T
-        return with_ends(ones, others, iter(graph.nodes))
+        return with_ends(ones, others, iter(graph.nodes)), []
     if hasattr(graph, "edge_index"):
         ones, others = as_array(graph.edge_index)
-        return with_ends(ones, others, range(graph.num_nodes))
-    return matrix_edges(graph) if hasattr(graph, "tocoo") else neighbour_edges(graph)
+        return with_ends(ones, others, range(graph.num_nodes)), []
+    return (matrix_edges(graph), []) if hasattr(graph, "tocoo") else neighbour_edges(graph)
 
 
 def is_undirected(graph: Any) -> bool:
@@ -138,7 +140,7 @@ def is_undirected(graph: Any) -> bool:
     return type(graph).__name__ in ("EdgeView", "EdgeDataView", "MultiEdgeView", "MultiEdgeDataView")
 
 
-def neighbour_edges(lists: Mapping[Any, Any]) -> Edges:
+def neighbour_edges(lists: Mapping[Any, Any]) -> Reading:
     """Returns the edges of a dictionary from each vertex to its neighbours."""
     if any(isinstance(others, str | bytes) or not isinstance(others, Iterable) for others in lists.values()):
         raise TypeError("a dictionary has a list of neighbours for each vertex")
@@ -148,26 +150,25 @@ def neighbour_edges(lists: Mapping[Any, Any]) -> Edges:
     lengths = {len(others) for others in lists.values() if isinstance(others, Sized)}
     if len(lists) > 1 and len(lengths) == 1 and not any(other in lists for _, other in pairs):
         key = next(iter(lists))
-        warn([f"the keys, such as {key!r}, were read as vertices; if they are not, pass a data frame or pairs"])
-    return edges
+        return edges, [f"the keys, such as {key!r}, were read as vertices; if they are not, pass a data frame or pairs"]
+    return edges, []
 
 
-def array_edges(given: Any, columns: Columns | None, declared: Declared) -> Edges:
+def array_edges(given: Any, columns: Columns | None, declared: Declared) -> Reading:
     """Returns the edges of an array or of rows: one in each row, one in each column, or an adjacency matrix."""
     given = list(given) if isinstance(given, Iterator) else given
     array = as_array(given)
     if array.size == 0:
-        return with_ends([], [])
+        return with_ends([], []), []
     if array.shape == (2, 1):
-        return with_ends(*array)
+        return with_ends(*array), []
     if array.ndim != 2 or array.shape[1] < 2:
         raise ValueError(f"edges are an array with two columns or two rows, or a square matrix, not {array.shape}")
     # Tuples are usually edges.
     is_array = not isinstance(given, Sequence) or not all(isinstance(row, tuple) for row in given)
     shape, ends, doubts = find_shape([], array.T, file_columns(columns), declared, is_array=is_array)
     edges = matrix_edges(array) if shape == "matrix" else with_ends(*(array if shape == "columns" else array.T[ends]))
-    warn(doubts)
-    return edges
+    return edges, doubts
 
 
 def find_shape(
@@ -233,7 +234,7 @@ def matrix_edges(matrix: Any) -> Edges:
     return with_ends(ones, others, np.arange(height))
 
 
-def frame_edges(frame: Any, columns: Columns | None, declared: Declared) -> Edges:
+def frame_edges(frame: Any, columns: Columns | None, declared: Declared) -> Reading:
     """Returns the edges of a frame of pandas or polars that has one in each row, or that is an adjacency matrix."""
     titles, chosen = list(frame.columns), None
     if columns is not None:
@@ -244,7 +245,7 @@ def frame_edges(frame: Any, columns: Columns | None, declared: Declared) -> Edge
     elif len(titles) < 2:
         raise ValueError(f"edges are a frame with two columns or more, not {titles}")
     if not len(frame):
-        return with_ends([], [])
+        return with_ends([], []), []
     if hasattr(frame, "iloc"):
         # Without this, a column of integers with an empty cell would become floats, and could lose digits.
         series = [
@@ -268,8 +269,7 @@ def frame_edges(frame: Any, columns: Columns | None, declared: Declared) -> Edge
         has_one, has_other = is_present(ones), is_present(others)
         lone = [*ones[~has_other].tolist(), *others[~has_one].tolist()]
         edges = with_ends(ones[has_one & has_other], others[has_one & has_other], lone)
-    warn(doubts)
-    return edges
+    return edges, doubts
 
 
 def is_present(column: Array) -> npt.NDArray[np.bool_]:

@@ -61,14 +61,9 @@ def aligned(given: Any, wanted: Array, subject: str, order: str) -> Array:
     return array
 
 
-def has_other_order(graph: Any, vertices: Array) -> bool:
-    """Returns whether a loop over a networkx graph or a dictionary of neighbours visits vertices in another order."""
-    visited = getattr(graph, "nodes", graph)
-    if not isinstance(visited, Mapping):
-        return False
-    positions = {name: at for at, name in enumerate(names_of(vertices))}
-    order = [positions[name] for name in names_of(iter(visited)) if name in positions]
-    return order != sorted(order)
+def has_own_order(graph: Any) -> bool:
+    """Returns whether this is a networkx graph or a dictionary, whose order of vertices may follow from its edges."""
+    return isinstance(getattr(graph, "nodes", graph), Mapping)
 
 
 def selected(vertices: Any) -> Array:

@@ -14,17 +14,12 @@ from silhouette_client import _native
 from ._input import Array
 from ._labels import aligned, labelled
 from .epsilon import Epsilon, exact
-from .errors import graph_error, warn
+from .errors import graph_error
 from .partition import Partition
 from .results import VertexValues
 
 Numbers: TypeAlias = npt.ArrayLike | Mapping[Any, Any] | VertexValues
 """Whole numbers, with labels or in a known order."""
-
-LIST_ORDER = (
-    "is a list, which reveals edges unless it is in the order of graph.vertices. The graph that this partition was "
-    "made from has another order; pass a dictionary from each vertex to its value"
-)
 
 
 @dataclass(frozen=True)
@@ -81,13 +76,14 @@ def whole_numbers(array: Array, subject: str) -> list[int]:
 
 def of_vertices(graph: Partition, given: Numbers, subject: str) -> list[int]:
     """Returns a number for each vertex of a partition, in their order."""
-    numbers = whole_numbers(aligned(given, graph.vertices, subject, "graph.vertices"), subject)
-    # The order follows from the edges, so a refusal would show them to the other workers. Arrays get no warning, since
-    # they usually come from `graph.degrees` or `graph.neighbours`.
-    if graph._warns_of_lists and isinstance(given, Sequence):
-        graph._warns_of_lists = False
-        warn([f"{subject} {LIST_ORDER}"])
-    return numbers
+    # Also if the two orders are the same: that depends on the edges, and other workers would see the refusal.
+    if graph._refuses_lists and isinstance(given, Sequence):
+        raise TypeError(
+            f"{subject} is a list, but the dictionary or networkx graph that this partition was made from has its own "
+            "order of vertices; pass a dictionary from each vertex to its value, or an array in the order of "
+            "graph.vertices"
+        )
+    return whole_numbers(aligned(given, graph.vertices, subject, "graph.vertices"), subject)
 
 
 def read_totals(given: Numbers, count: int) -> list[int]:
@@ -101,11 +97,8 @@ def read_totals(given: Numbers, count: int) -> list[int]:
     return whole_numbers(aligned(given, np.arange(count), "totals=", f"range({count})"), "totals=")
 
 
-def read_sensitivity(graph: Partition, given: Numbers | None) -> int | list[int]:
+def read_sensitivity(graph: Partition, given: Numbers) -> int | list[int]:
     """Returns one sensitivity for all vertices, or one for each."""
-    if given is None:
-        warn(["without sensitivity=, one edge is assumed to change a value by at most 1; greater changes reveal edges"])
-        return 1
     return one_sensitivity(given) if is_single(given) else unsigned(of_vertices(graph, given, "sensitivity="))
 
 

@@ -122,7 +122,7 @@ class AsyncRun:
         values: Numbers,
         *,
         epsilon: Epsilon | None = None,
-        sensitivity: Numbers | None = None,
+        sensitivity: Numbers,
     ) -> _native.Private:
         """Adds noise to values for an algorithm of your own, and accounts for what they cost; see `Run.release`."""
         return await self._result(self._calls.release(graph, round, values, epsilon, sensitivity))

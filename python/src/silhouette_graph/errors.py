@@ -14,7 +14,7 @@ class GraphError(SilhouetteError):
     Its `reason` is one of these:
 
     - `BUDGET_EXCEEDED`: the call would exceed the privacy budget of this worker or of another.
-    - `VERTICES_NOT_DECLARED`: the vertices come from the worker's own edges; see `Partition.create`.
+    - `VERTICES_NOT_DECLARED`: the vertices were taken from the edges; see `Partition.create`.
     - `LEDGER_MISSING`: a partition, or a run over a cluster, has no ledger on disk.
     - `WORKERS_DISAGREE`: workers differ in version, algorithm, epsilon, layout, vertices or number, or share a name.
     - `VERTEX_OWNERS`: a vertex is in no worker's partition, or in two.
@@ -41,7 +41,7 @@ def graph_error(reason: str, message: str) -> GraphError:
 
 
 class GraphWarning(UserWarning):
-    """Edges may be misread or incomplete, a run protects or checks less than it could, or a simulation is large."""
+    """Edges were used despite doubts, a run is less accurate or checks less than usual, or a simulation is large."""
 
 
 def warn(messages: Iterable[str]) -> None:
@@ -52,3 +52,11 @@ def warn(messages: Iterable[str]) -> None:
         frame, level = frame.f_back, level + 1
     for message in messages:
         warnings.warn(message, GraphWarning, level)
+
+
+def settle(doubts: list[str], *, accept: bool) -> None:
+    """Refuses edges that may be misread before they get a budget. Doubts that are accepted become warnings."""
+    if doubts and not accept:
+        advice = "A spent budget does not come back; if the edges are right as they were read, pass accept_doubts=True"
+        raise ValueError(f"{'. Also, '.join(doubts)}. {advice}")
+    warn(doubts)

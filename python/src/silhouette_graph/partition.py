@@ -13,13 +13,9 @@ from silhouette_client import _native
 from silhouette_client._progress import result
 
 from ._input import Array, Columns, Edges, File, file_columns, is_undirected, read_edges, vertex_array
-from ._labels import has_other_order, names_of, read_vertices, selected
+from ._labels import has_own_order, names_of, read_vertices, selected
 from .epsilon import Epsilon, exact
-from .errors import graph_error, warn
-
-NOT_DECLARED = (
-    "the vertices were taken from the edges, so they reveal who has at least one edge; pass vertices= to split"
-)
+from .errors import graph_error, settle, warn
 
 
 class Release(NamedTuple):
@@ -39,20 +35,21 @@ class Saving(NamedTuple):
     budget: str | None
     replace: bool
     skip_undeclared: bool
+    accept_doubts: bool
 
     @classmethod
-    def of(cls, budget: Epsilon | None, replace: bool, skip_undeclared: bool) -> Self:
+    def of(cls, budget: Epsilon | None, replace: bool, skip_undeclared: bool, accept_doubts: bool) -> Self:
         """Checks the arguments of `Partition.create` and `split`."""
         if budget is None and not replace:
             raise TypeError("a new ledger needs a budget")
-        return cls(None if budget is None else exact(budget), bool(replace), bool(skip_undeclared))
+        return cls(None if budget is None else exact(budget), bool(replace), bool(skip_undeclared), bool(accept_doubts))
 
 
 class Partition:
     """A worker's share of a graph: the neighbours of its vertices, and the ledger that tracks its privacy budget.
 
     It is read from a partition file, which `create` and `split` write, or from an edge list. An edge list is a whole
-    graph for `in_memory` and `simulate`; a run over a cluster refuses it, since its vertices show its edges.
+    graph for `in_memory` and `simulate`; it cannot spend a ledger on disk, since its vertices show its edges.
 
     Only one process can use a ledger at a time; `close` or the end of a `with` block unlocks it. A pickled copy reads
     the same files again, and opens the ledger when it first needs it.
@@ -66,8 +63,10 @@ class Partition:
 
     _opened: _native.Ledger | None
     _is_closed = False
-    _warns_of_lists = False
-    """Whether it was made from a graph with another order of vertices, and has not warned of that yet."""
+    _doubts: list[str]
+    """Why its edges may have been misread."""
+    _refuses_lists = False
+    """Whether it was made from a graph that has its own order of vertices."""
 
     def __init__(
         self, path: File, *, ledger: File | None = None, budget: Epsilon = 1, columns: Columns | None = None
@@ -76,7 +75,8 @@ class Partition:
         self._source: tuple[Path, tuple[str, str] | None] | tuple[Edges, int] = (path, file_columns(columns))
         self._names: Mapping[str, Hashable] = {}
         doubts = self._load()
-        warn(f"{path.name}: {doubt}" for doubt in doubts or ())
+        self._doubts = [f"{path.name}: {doubt}" for doubt in doubts or ()]
+        warn(self._doubts)
         beside = path.with_suffix(".ledger") if doubts is None else _native.Ledger.of_edge_list(path)
         self._use_ledger(ledger or beside, budget)
         if ledger or (beside and beside.exists()):
@@ -91,6 +91,7 @@ class Partition:
         ledger: File | None = None,
         budget: Epsilon = 1,
         columns: Columns | None = None,
+        accept_doubts: bool = False,
     ) -> Self:
         """Returns a whole graph, for `in_memory`, `simulate` and `split`.
 
@@ -109,13 +110,15 @@ class Partition:
             budget: The privacy budget, if there is no ledger. Spending is remembered until this process ends.
             columns: The two columns that hold the ends of an edge. Give column names for a data frame, and column
                 numbers, counting from 1, for rows.
+            accept_doubts: Uses edges that look misread although there is a `ledger`. Without one, they only warn.
         """
-        found, given = read_edges(edges, columns), selected(vertices)
+        (found, doubts), given = read_edges(edges, columns), selected(vertices)
         found = found._replace(vertices=vertex_array([*given.tolist(), *found.vertices.tolist()]))
         partition = cls.__new__(cls)
         partition._source, partition._names = (found, len(set(given.tolist()))), found.names()
-        warn(partition._load() or ())
-        partition._warns_of_lists = has_other_order(edges, partition.vertices)
+        partition._doubts = doubts + (partition._load() or [])
+        settle(partition._doubts, accept=accept_doubts or ledger is None)
+        partition._refuses_lists = has_own_order(edges)
         partition._use_ledger(ledger, budget)
         partition._ledger()
         return partition
@@ -133,6 +136,7 @@ class Partition:
         columns: Columns | None = None,
         replace: bool = False,
         skip_undeclared: bool = False,
+        accept_doubts: bool = False,
     ) -> Self:
         """Writes the partition and the ledger of a party that knows only its own edges, and returns the partition.
 
@@ -143,8 +147,7 @@ class Partition:
 
         Args:
             path: The file to write the partition to. The ledger is made beside it.
-            edges: All edges of the party's vertices, both outgoing and incoming: a file, or what `from_edges` takes. A
-                `GraphWarning` says if they look incomplete.
+            edges: All edges of the party's vertices, both outgoing and incoming: a file, or what `from_edges` takes.
             vertices: The public vertices of all parties: a file, an iterable, a dictionary from each vertex to its
                 worker, or a frame with a column of vertices and one named `worker`.
             worker: Your worker's name. The partition gets the vertices that `vertices` assigns to it.
@@ -154,6 +157,7 @@ class Partition:
             columns: The two columns that hold the ends of an edge, if the column names do not make that clear.
             replace: Replaces the partition after edges or vertices have changed. The ledger keeps what it has spent.
             skip_undeclared: Skips edges to vertices that are not listed in `vertices`.
+            accept_doubts: Uses the edges as they were read, although they look misread or incomplete.
 
         >>> import silhouette_graph as sg
         >>> people = {"alice": "north", "bob": "north", "carol": "south"}
@@ -162,26 +166,26 @@ class Partition:
         """
         if (worker is None) == (own is None) or isinstance(own, str):
             raise TypeError("give either worker, a name, or own, a list of vertices")
-        saving = Saving.of(budget, replace, skip_undeclared)
+        saving = Saving.of(budget, replace, skip_undeclared, accept_doubts)
         declared, names = read_vertices(vertices)
         if worker is not None and str(worker) not in declared.workers:
             raise ValueError(f"the vertices have no worker {worker!r}; they have {declared.workers[:8]}")
         if isinstance(edges, str | PathLike):
             listed, doubts = result(_native.EdgeList.read_own(Path(edges), file_columns(columns), declared))
-            warn(f"{edges}: {doubt}" for doubt in doubts)
+            doubts = [f"{edges}: {doubt}" for doubt in doubts]
         else:
-            found = read_edges(edges, columns, (declared, False))
+            found, doubts = read_edges(edges, columns, (declared, False))
             # The order in which such a graph gives the ends must not look like an export of one direction.
             found = found.both_ways() if is_undirected(edges) else found
             listed = found.native(found.names())
-            warn(listed.doubts)
+        settle(doubts, accept=accept_doubts)
         owned = [] if own is None else names_of(selected(own))
         name = None if worker is None else str(worker)
         warn(result(_native.Partition.create(Path(path), listed, declared, name, owned, saving)))
         partition = cls(path)
         partition._names = names
         partition._label_vertices()
-        partition._warns_of_lists = has_other_order(edges, partition.vertices)
+        partition._refuses_lists = has_own_order(edges)
         return partition
 
     def close(self) -> None:
@@ -234,8 +238,6 @@ class Partition:
 
     def _spending(self, epsilon: Epsilon) -> tuple[_native.Partition, _native.Ledger, str]:
         """Returns what a call that costs `epsilon` needs."""
-        if self._ledger_path and not self._native.is_declared:
-            warn([NOT_DECLARED])
         return self._native, self._ledger(), exact(epsilon)
 
     @property
@@ -283,7 +285,7 @@ class Partition:
         ]
 
     def __getstate__(self) -> dict[str, Any]:
-        kept = "_source", "_names", "_ledger_path", "_budget", "_warns_of_lists"
+        kept = "_source", "_names", "_ledger_path", "_budget", "_doubts", "_refuses_lists"
         return {name: getattr(self, name) for name in kept}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -302,18 +304,21 @@ class Partition:
         return f"<silhouette_graph.Partition of {len(self.degrees)} of {len(self._numbers)} vertices, {spent}>"
 
 
-def whole_graph(graph: Any, columns: Columns | None, declared: _native.VertexList | None = None) -> _native.Partition:
+def whole_graph(
+    graph: Any, columns: Columns | None, declared: _native.VertexList | None = None, *, accept_doubts: bool = True
+) -> _native.Partition:
     """Reads a file or what `from_edges` takes, which must have the whole graph. No ledger is opened."""
     if isinstance(graph, Partition):
-        whole = graph._native
+        whole, doubts = graph._native, graph._doubts
     elif isinstance(graph, str | PathLike):
-        whole, doubts = result(_native.Partition.open(Path(graph), file_columns(columns), declared))
-        warn(f"{Path(graph).name}: {doubt}" for doubt in doubts or ())
+        whole, of_file = result(_native.Partition.open(Path(graph), file_columns(columns), declared))
+        doubts = [f"{Path(graph).name}: {doubt}" for doubt in of_file or ()]
     else:
-        found = read_edges(graph, columns, None if declared is None else (declared, True))
+        found, doubts = read_edges(graph, columns, None if declared is None else (declared, True))
         listed = found.native(found.names())
-        warn(listed.doubts)
         whole = result(_native.Partition.whole(listed, 0))
+        doubts += listed.doubts if declared is None else []
+    settle(doubts, accept=accept_doubts)
     if len(whole.vertices) < len(whole.all_vertices):
         raise ValueError("this is only one partition of a graph; give the whole graph")
     return whole
@@ -329,6 +334,7 @@ def split(
     columns: Columns | None = None,
     replace: bool = False,
     skip_undeclared: bool = False,
+    accept_doubts: bool = False,
 ) -> list[Path]:
     """Splits a whole graph into a partition file for each worker, each with a ledger beside it. Returns the files.
 
@@ -341,24 +347,23 @@ def split(
         to: A directory for the partitions and their ledgers.
         budget: The privacy budget: the total epsilon that all runs together may spend. It is needed unless `replace` is
             given, and cannot be changed.
-        vertices: The public vertices, as `Partition.create` takes them. Without this they are taken from the edges,
-            which reveals who has at least one edge.
+        vertices: The public vertices, as `Partition.create` takes them. They are needed unless the graph is a
+            partition with declared vertices, since vertices that are taken from the edges reveal who has an edge.
         columns: The two columns that hold the ends of an edge, if the column names do not make that clear.
         replace: Replaces the partitions in `to` after edges or vertices have changed. Ledgers keep what they have
             spent. If a vertex moves to another worker and its previous owner has spent more, the new owner inherits
             that spending.
         skip_undeclared: Skips edges to vertices that are not listed in `vertices`.
+        accept_doubts: Uses the edges as they were read, although they look misread.
     """
-    saving = Saving.of(budget, replace, skip_undeclared)
+    saving = Saving.of(budget, replace, skip_undeclared, accept_doubts)
     declared = None if vertices is None else read_vertices(vertices)[0]
-    graph = whole_graph(path, columns, declared)
+    graph = whole_graph(path, columns, declared, accept_doubts=accept_doubts)
     named = len(declared.workers) if declared else 0
     if named and workers not in (None, named):
         raise ValueError(f"workers is {workers}, but the vertices have {named}")
     if not named and (workers is None or workers < 1):
         raise ValueError("workers is a number from 1, unless the vertices name them")
-    if declared is None and not graph.is_declared:
-        warn([NOT_DECLARED])
     files, warnings = result(graph.split(declared, workers, Path(to), saving))
     warn(warnings)
     return files

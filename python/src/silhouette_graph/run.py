@@ -46,8 +46,8 @@ def connect(
         workers: The number of workers, or their names. Each call waits for all of them. After ten seconds, and then
             rarely, it names the missing ones in a warning of the logger `silhouette_graph`.
         queries: Reads at most this many neighbours of each vertex by private queries, instead of downloading all.
-            That takes less traffic for a worker with a few vertices in a large graph. Name three or more endpoints,
-            so that no single node decides the answers.
+            That takes less traffic for a worker with a few vertices in a large graph. Like a count of triangles, it
+            needs three or more endpoints, unless `trust` is `"any-node"` or the node is a `LocalNode`.
         packed: Publishes many values under one key, which is many times faster. Either all workers set it or none does.
             Graphs of more than 1,048,576 vertices, and the rounds of a `plan`, are always packed.
         deadline: Seconds after which a call that still waits for workers fails, and names them. All steps of a `plan`
@@ -212,7 +212,7 @@ class Run:
         values: Numbers,
         *,
         epsilon: Epsilon | None = None,
-        sensitivity: Numbers | None = None,
+        sensitivity: Numbers,
     ) -> _native.Private:
         """Adds noise to values for an algorithm of your own, and charges the ledger once all workers have agreed.
 
@@ -222,13 +222,14 @@ class Run:
                 separately on this release.
             values: A whole number or a boolean for each of the partition's vertices. A Series, dictionary or result is
                 matched by its labels, which must be exactly `graph.vertices`. **A list or array must be in the order of
-                `graph.vertices`.** A value may depend on the neighbours of its own vertex, and on what is public.
+                `graph.vertices`.** A partition that was made from a dictionary or a networkx graph refuses lists. A
+                value may depend on the neighbours of its own vertex, and on what is public.
             epsilon: The privacy cost for each edge, counting both of its ends. Omit it for a round of a plan.
             sensitivity: The most by which adding or removing one edge of a vertex can change its value: one number, or
                 one for each vertex, matched like `values`. **The privacy of the edges depends on this being right.**
-                It is public, so it must not be derived from the edges. Without it, the call warns and assumes 1. With
-                `queries`, an edge can also replace one value that `neighbours` has read by another, which doubles the
-                sensitivity of a sum of values with both signs.
+                It is public, so it must not be derived from the edges. With `queries`, an edge can also replace one
+                value that `neighbours` has read by another, which doubles the sensitivity of a sum of values with both
+                signs.
 
         Here each vertex learns how many of its neighbours have more neighbours than itself:
 

@@ -44,6 +44,7 @@ def write_inputs(folder: Path) -> None:
     write_keys("queried.txt", QUERIED_KEYS)
     others = random.Random(0).choices(range(VERTICES), k=EDGES)
     (folder / "graph.txt").write_text("".join(f"{edge % VERTICES} {other}\n" for edge, other in enumerate(others)))
+    (folder / "vertices.txt").write_text("".join(f"{vertex}\n" for vertex in range(VERTICES)))
 
 
 def _run_round(cluster: Cluster, name: str, files: list[str], pairs: int, value_bytes: int = len(VALUE)) -> None:
@@ -63,7 +64,7 @@ def _download(cluster: Cluster) -> None:
 
 
 def _split_graph(cluster: Cluster) -> None:
-    cluster.run(f"silhouette-graph split ../graph.txt --workers {WORKERS} --to parts")
+    cluster.run(f"silhouette-graph split ../graph.txt --vertices ../vertices.txt --workers {WORKERS} --to parts")
 
 
 def _run_graph_steps(cluster: Cluster) -> None:

@@ -64,10 +64,13 @@ async fn a_restarted_worker_publishes_the_same_noise_and_is_charged_once() -> Re
     (0..300)
         .try_for_each(|vertex| writeln!(edges, "{vertex} {}\n{vertex} {}", (vertex + 1) % 300, (vertex * 7) % 300))?;
     fs::write(&friends, edges)?;
-    let parts = folder.path().join("parts");
+    let (people, parts) = (folder.path().join("people.txt"), folder.path().join("parts"));
+    fs::write(&people, (0..300).map(|vertex: u32| vertex.to_string() + "\n").collect::<String>())?;
     let split = Command::new(binary("silhouette-graph")?)
         .args(["split", "--workers", "4", "--to"])
         .args([&parts, &friends])
+        .arg("--vertices")
+        .arg(&people)
         .output()
         .await?;
     ensure!(split.status.success(), "{split:?}");

@@ -34,7 +34,8 @@ fn work(worker: usize, arguments: &str) -> String {
 async fn a_partys_own_edge_list_never_reaches_a_node() -> Result<()> {
     let parties = Parties::new(Version::Current).await?;
     parties.write("mine.txt", "17 4\n17 18\n17 22\n")?;
-    parties.succeed(&["ledger mine.txt --create 1"]).await?;
+    parties.fail(&["ledger mine.txt --create 1"], "--vertices").await?;
+    drop(Ledger::create(parties.path("mine.ledger"), "1".parse()?)?);
     parties.fail(&["degrees mine.txt --run r --worker a --workers 2 --epsilon 0.01"], "--vertices").await?;
 
     let (client, epsilon) = (parties.cluster.client()?, "1".parse()?);
@@ -69,6 +70,18 @@ async fn workers_that_differ_all_stop_and_a_corrected_run_keeps_its_name() -> Re
     ensure!(outcomes[1].stdout.contains("edges,24,0\n"), "{outcomes:?}");
     ensure!(outcomes.iter().all(|outcome| !outcome.stderr.contains("edges")), "{outcomes:?}");
     parties.have_spent(&PARTS, "1000")?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_that_one_node_could_make_leak_needs_three_endpoints() -> Result<()> {
+    let parties = two_parties().await?;
+    for arguments in ["triangles", "clustering --trust majority", "cores --queries 2 --output out.csv"] {
+        parties.fail(&[&work(0, &format!("{arguments} --epsilon 1"))], "--trust any-node").await?;
+    }
+    parties.have_spent(&PARTS, "0")?;
+    ensure!(parties.cluster.client()?.list_rounds().await?.is_empty());
     parties.cluster.passed();
     Ok(())
 }
@@ -123,7 +136,7 @@ async fn nobody_pays_for_the_offer_of_a_worker_that_has_left() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_pays_for_the_confirmation_of_a_worker_whose_deadline_has_passed() -> Result<()> {
     let parties = two_parties().await?;
-    let [first, second] = [0, 1].map(|worker| work(worker, "triangles --epsilon 1"));
+    let [first, second] = [0, 1].map(|worker| work(worker, "triangles --epsilon 1 --trust any-node"));
     for line in [&first, &second, &first, &second, &first] {
         parties.fail(&[&format!("{line} --deadline 1s")], "is still waiting for").await?;
         parties.have_spent(&PARTS, "0")?;
@@ -137,7 +150,7 @@ async fn nobody_pays_for_the_confirmation_of_a_worker_whose_deadline_has_passed(
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_pays_for_the_confirmation_of_a_worker_that_got_ctrl_c() -> Result<()> {
     let parties = two_parties().await?;
-    let [first, second] = [0, 1].map(|worker| work(worker, "triangles --epsilon 1"));
+    let [first, second] = [0, 1].map(|worker| work(worker, "triangles --epsilon 1 --trust any-node"));
     parties.interrupt(&first, "r/agreement-1", 1).await?;
     parties.cancel(&second, "r/agreement-1/confirmation", 1).await?;
     parties.fail(&[&format!("{first} --deadline 1s")], "is still waiting for").await?;
@@ -167,7 +180,8 @@ async fn a_worker_that_took_anothers_name_can_correct_it() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_vertex_needs_one_owner_and_each_worker_a_budget() -> Result<()> {
     let parties = two_parties().await?;
-    let alone = "cores p/0.txt --run alone --worker w0 --workers 1 --epsilon 1 --queries 4 --output out.csv";
+    let alone =
+        "cores p/0.txt --run alone --worker w0 --workers 1 --epsilon 1 --queries 4 --trust any-node --output out.csv";
     parties.fail(&[alone], "no worker has 6 of the vertices, such as 1;").await?;
 
     let cases = [
@@ -178,10 +192,10 @@ async fn each_vertex_needs_one_owner_and_each_worker_a_budget() -> Result<()> {
     ];
     parties.write("more.txt", &(parties.read("people.txt")? + "12\n"))?;
     for (case, (arguments, message)) in cases.into_iter().enumerate() {
-        parties.succeed(&[&format!("part ring.txt --to {case}.txt {arguments}")]).await?;
-        let other = work(1, "degrees --epsilon 1").replace("p/1.txt", &format!("{case}.txt"));
+        parties.succeed(&[&format!("part ring.txt --accept-doubts --to {case}/1.txt {arguments}")]).await?;
+        let other = work(1, "degrees --epsilon 1").replace("p/1.txt", &format!("{case}/1.txt"));
         parties.fail(&[&work(0, "degrees --epsilon 1"), &other], message).await?;
-        parties.have_spent(&["p/0.txt", &format!("{case}.txt")], "0")?;
+        parties.have_spent(&["p/0.txt", &format!("{case}/1.txt")], "0")?;
     }
     parties.cluster.passed();
     Ok(())
@@ -208,7 +222,7 @@ async fn a_worker_that_cannot_pay_tells_the_others_even_through_a_slow_node() ->
 async fn a_run_belongs_to_one_graph_and_may_have_several_algorithms() -> Result<()> {
     let parties = two_parties().await?;
     for (arguments, spent) in
-        [("degrees --epsilon 1", "1"), ("triangles --epsilon 2", "3"), ("degrees --epsilon 1", "3")]
+        [("degrees --epsilon 1", "1"), ("triangles --epsilon 2 --trust any-node", "3"), ("degrees --epsilon 1", "3")]
     {
         parties.succeed(&[&work(0, arguments), &work(1, arguments)]).await?;
         parties.have_spent(&PARTS, spent)?;
@@ -260,7 +274,7 @@ async fn parties_with_only_their_own_edges_get_core_numbers_by_name() -> Result<
     parties.write("north.csv", "from,to\nAnn Lee,bo@x.org\nAnn Lee,Cy\nCy,bo@x.org\nDi,Cy\n")?;
     parties.write("south.csv", "from,to\nbo@x.org,Ann Lee\nbo@x.org,Cy\n")?;
     let mut commands = Vec::new();
-    for (party, queries) in [("north", " --queries 2"), ("south", "")] {
+    for (party, queries) in [("north", " --queries 2 --trust any-node"), ("south", "")] {
         let part = format!("part {party}.csv --vertices people.csv --worker {party} --to {party}.txt --budget 1000");
         // Repeating it is harmless.
         parties.succeed(&[&part]).await?;
@@ -269,8 +283,6 @@ async fn parties_with_only_their_own_edges_get_core_numbers_by_name() -> Result<
         commands.push(format!("cores {party}.txt {run} --output {party}-cores.csv"));
     }
     let outcomes = parties.succeed(&[&commands[0], &commands[1]]).await?;
-    let warns = |party: usize| outcomes[party].stderr.contains("a single node decides the answers");
-    ensure!(warns(0) && !warns(1), "{outcomes:?}");
     let is_told = |party: usize| outcomes[party].stderr.contains("north reads by queries, so the run has one release");
     ensure!(is_told(1) && !is_told(0), "{outcomes:?}");
     let north = parties.read("north-cores.csv")?;
@@ -291,7 +303,7 @@ async fn a_run_with_queries_has_one_release_and_scales_what_it_reads() -> Result
     let parties = two_parties().await?;
     let cores =
         |worker, more: &str| work(worker, &format!("cores --epsilon 1000 --packed --output {worker}.csv{more}"));
-    let (querying, downloading) = (cores(0, " --queries 2"), cores(1, ""));
+    let (querying, downloading) = (cores(0, " --queries 2 --trust any-node"), cores(1, ""));
     // A worker that starts again finds the plan that was agreed.
     for commands in [&[&*querying, &*downloading][..], &[&querying], &[&downloading]] {
         let outcomes = parties.succeed(commands).await?;

@@ -39,11 +39,9 @@ async fn every_algorithm_gives_all_workers_the_exact_result_without_noise() -> R
         ("groups --groups people.csv --by worker", "edges within a,0,0\n", "500000"),
         ("katz --damping 0.125 --releases 4", ",2\ncentrality of", "600000"),
     ] {
-        let [a, b, c] = commands(&format!("{arguments} --epsilon 100000 --packed"));
+        let [a, b, c] = commands(&format!("{arguments} --epsilon 100000 --packed --trust any-node"));
         let outcomes = parties.succeed(&[&a, &b, &c]).await?;
         ensure!(outcomes.iter().all(|outcome| outcome.stdout.contains(expected)), "{arguments}: {outcomes:?}");
-        let counts_triangles = ["triangles", "clustering"].contains(&arguments);
-        ensure!(outcomes[0].stderr.contains("could double what an edge costs") == counts_triangles, "{outcomes:?}");
         parties.have_spent(&PARTS, spent)?;
     }
     parties.cluster.passed();
@@ -66,7 +64,7 @@ async fn workers_with_other_layouts_or_groups_pay_nothing() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_count_of_triangles_is_paid_in_full_before_anything_is_published() -> Result<()> {
     let (parties, commands) = three_parties().await?;
-    let [a, b, c] = commands("triangles --epsilon 2");
+    let [a, b, c] = commands("triangles --epsilon 2 --trust any-node");
     parties.interrupt(&a, "r/agreement-1", 1).await?;
     parties.interrupt(&b, "r/agreement-1", 2).await?;
     parties.interrupt(&c, "r/agreement-1/confirmation", 1).await?;

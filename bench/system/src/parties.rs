@@ -29,7 +29,8 @@ const TIME_LIMIT: Duration = Duration::from_hours(1);
 
 /// Measures parties that make queries, beside the same that download.
 pub(crate) async fn measure(report: &mut Report, file: &Path) -> Result<()> {
-    let graph = Partition::whole(&EdgeList::read(file)?);
+    let edges = EdgeList::read(file)?;
+    let graph = Partition::of_party(&edges, edges.vertex_set(), edges.vertices())?;
     let name = format!("{} parties", grouped(graph.vertices().len() as f64));
     if graph.vertices().len() > MAX_PARTIES {
         return report.add(Row::not_run(

@@ -52,6 +52,9 @@ const MARGIN: u64 = 2;
 /// by at most this much. With 6, the median error on road maps rises by over a quarter; with 10, cliques lose triangles
 /// in more than one run in 2,000.
 const MAX_FLOOR_DISCOUNT: u64 = 8;
+/// One draw of Laplace noise exceeds five standard deviations once in 1,200 times. Adding this share of the largest draw's
+/// variance to the stated one makes that once in 2,700.
+const TAIL_SHARE: f64 = 0.25;
 /// The most neighbours that a vertex takes, so that the sensitivity stays within [`Sensitivity::MAX`].
 const MAX_TAKEN: i64 = 1 << 22;
 
@@ -88,7 +91,7 @@ pub async fn triangles(
 /// Publishes an estimate of the number of triangles. With fewer workers it has less noise.
 ///
 /// The ledger is charged all of epsilon with the first release. What the flipped bits add to the standard error depends
-/// on the edges, so it is estimated from the published degrees and the count, and tends to be too high.
+/// on the edges, so it is estimated from the published degrees and the count. It is meant to be a little too high.
 ///
 /// # Errors
 /// [`AlgorithmError::TooLarge`] for more than 2^15 vertices, if the run was begun without an [agreement](Exchange::agree).
@@ -121,7 +124,11 @@ pub async fn clustering_coefficient(
 
     let divisor = paths.value.max(1.0);
     let value = (3.0 * triangles.value / divisor).clamp(0.0, 1.0);
-    let standard_error = (3.0 * triangles.standard_error).hypot(value * paths.standard_error) / divisor;
+    // If the number of paths is very uncertain, it may be several times too high, which the derivative does not show. Five
+    // standard errors therefore reach the coefficient of the fewest plausible paths.
+    let highest = (3.0 * triangles.value / (divisor - 4.0 * paths.standard_error).max(1.0)).min(1.0);
+    let of_paths = (value * paths.standard_error / divisor).max((highest - value) / 5.0);
+    let standard_error = (3.0 * triangles.standard_error / divisor).hypot(of_paths);
     Ok(Clustering { coefficient: Estimate { value, standard_error: standard_error.min(1.0) }, triangles, paths })
 }
 
@@ -171,7 +178,8 @@ async fn count(
     let own = owners.of_part(graph).map_or(1, |owner| taken[owner]);
     let (total, sensitivity) = (pair_total(graph, &positions, own, &weights), pair_sensitivity(own, &weights));
     let variance = |&taken: &usize| noise_variance(pair_sensitivity(taken, &weights), for_totals);
-    let (unit, of_totals) = (weights.unit(), taken.iter().map(variance).sum::<f64>());
+    let of_largest = taken.iter().max().map_or(0.0, variance);
+    let (unit, of_totals) = (weights.unit(), taken.iter().map(variance).sum::<f64>() + TAIL_SHARE * of_largest);
     // Many workers may share this process, and each has all arrays.
     drop(weights);
 

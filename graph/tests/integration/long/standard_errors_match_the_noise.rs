@@ -72,6 +72,23 @@ fn a_count_of_triangles_in_cliques_is_hardly_ever_five_standard_errors_off() {
     assert!(far_off <= 7, "{far_off}");
 }
 
+/// The noise in the number of paths is about as large as that number. The derivative of the ratio alone would put about
+/// 4 % of these coefficients that far off.
+#[test]
+fn a_coefficient_from_very_uncertain_paths_is_hardly_ever_five_standard_errors_off() {
+    let edges = (0..40).flat_map(|one| (0..one).map(move |other| (one, other)));
+    let (graph, epsilon) =
+        (Partition::whole(&EdgeList::of_numbers(0..1_500, edges.collect())), "1".parse().expect("an epsilon"));
+    let is_far_off = |_: &u32| {
+        let found =
+            block_on(clustering_coefficient(&Local::alone("r"), &graph, &mut Ledger::in_memory(epsilon), epsilon));
+        let found = found.expect("it runs").coefficient;
+        1.0 - found.value > 5.0 * found.standard_error
+    };
+    let far_off = (0..RUNS).filter(is_far_off).count();
+    assert!(far_off <= 7, "{far_off}");
+}
+
 /// Vertex *i* has a degree of about 1 / sqrt(*i*) times that of the first, so hubs share many neighbours.
 fn graph_with_hubs() -> Partition {
     let mut state = 1_u64;

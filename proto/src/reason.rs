@@ -251,9 +251,9 @@ reasons! {
         ListNotSigned = "LIST_NOT_SIGNED", Unauthenticated;
         /// The list's signature has expired, or is dated more than a day in the future, by the reader's clock.
         ListExpired = "LIST_EXPIRED", FailedPrecondition;
-        /// The new list is empty or much shorter than the one in service, which usually means that a download has failed.
+        /// The new list is empty, has many bad rows, or is much shorter than the one in service, which usually means that a download has failed.
         ListTooShort = "LIST_TOO_SHORT", FailedPrecondition;
-        /// The publisher's signing key does not match the expected public key.
+        /// The publisher's signing key does not match the expected public key, or that of the list in service.
         WrongSigner = "WRONG_SIGNER", FailedPrecondition;
         /// The publisher's clock is so far from the node's that readers would refuse its signature.
         WrongClock = "WRONG_CLOCK", FailedPrecondition;

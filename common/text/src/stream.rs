@@ -138,7 +138,7 @@ impl<'a> TextReader<'a> {
             let (content, length) = first_line(self.peek()?);
             let piece = if length <= MAX_LINE_BYTES { length } else { content.floor_char_boundary(MAX_LINE_BYTES) };
             self.consume(piece)?;
-            if self.line > line {
+            if self.line > line || length == 0 {
                 return Ok(());
             }
         }

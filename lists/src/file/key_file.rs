@@ -267,7 +267,11 @@ fn is_skipped(selection: &Selection<'_>, columns: &Columns, row: &Row<'_>, kind:
         RowKind::Comment => !table.is_typical(key) || row.fields.len() < table.width,
         RowKind::AboveTitles => !row.fields.iter().any(|field| table.is_typical(field)),
         // Titles that were only guessed may be a row with a malformed key.
-        RowKind::Titles => columns.have_titles() || is_title(key) || !key.contains(['.', ':', '/']),
+        RowKind::Titles => {
+            columns.have_titles()
+                || is_title(key)
+                || !key.contains(|character| matches!(character, '.' | ':' | '/' | '0'..='9'))
+        }
         // Joined tables repeat their titles.
         RowKind::Entry => {
             table.width > 1 && selection.titles.as_ref().is_some_and(|titles| titles.fields == row.fields)

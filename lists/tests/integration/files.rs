@@ -197,7 +197,10 @@ fn a_table_needs_a_column_that_it_has() {
     assert_refused("[\"a\"]", Text, "1", "omit --column");
     assert_refused("[{\"url\": \"a\"}]", Text, "url", "JSON has objects");
     for columns in ["0", "a,", "a,b,c"] {
-        assert_refused(FEED, Text, columns, "KEY or KEY,VALUE");
+        assert!(
+            columns.parse::<Columns>().is_err_and(|error| error.to_string().contains("KEY or KEY,VALUE")),
+            "{columns}"
+        );
     }
 }
 
@@ -265,7 +268,7 @@ fn a_fault_at_the_end_of_a_long_file_is_an_error_with_its_line() {
     let (lines, rows, items) = (long_file("", "\r\n"), long_file("\"a\nb\",", "\n"), long_file("\"", "\",\n"));
     assert_refused(format!("{rows}\"open,7\n"), Hex, "2", "line 8001: a quote is never closed");
     assert_refused(format!("[{items}\"cu"), Text, "", "line 4001: the JSON array is invalid or incomplete");
-    assert_refused([lines.as_bytes(), b"\xc3"].concat(), Text, "", "line 4001 ends in the middle of a character");
+    assert_refused([lines.as_bytes(), b"\xc3"].concat(), Text, "", "line 4001 is not valid UTF-8");
     let packed = gzipped(&lines.as_bytes()[..3 << 20]);
     assert_refused(&packed[..packed.len() - 1], Hex, "", "may be incomplete");
     let file = try_read(format!("{lines}what?\n"), Hex, "").expect("one line is invalid");

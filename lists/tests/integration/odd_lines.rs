@@ -145,7 +145,7 @@ proptest! {
 fn a_bad_row_is_skipped_with_a_warning_that_names_the_cause() {
     let long = |bytes| format!("odd.example,{}", "v".repeat(bytes)).into_bytes();
     for (row, cause) in [
-        (b"odd.example,caf\xe9".to_vec(), "not valid UTF-8"),
+        (b"odd.example/caf\xe9,x".to_vec(), "not valid UTF-8"),
         (b"odd.example,\"open".to_vec(), "quote is never closed"),
         (b"@@||a.example^,x".to_vec(), "may not exempt other URLs"),
         (long(70_000), "too long for a lookup"),
@@ -155,6 +155,8 @@ fn a_bad_row_is_skipped_with_a_warning_that_names_the_cause() {
         let outcome = try_read(Url, b"", &[(&content, "url,tag")]).expect(cause);
         outcome.lists("a.example b.example", "odd.example").warns(&[cause]);
     }
+    let odd_value = try_read(Url, b"", &[(b"a.example,x\nodd.example,caf\xe9\n", "1,2")]).expect("its key is valid");
+    odd_value.lists("a.example odd.example", "").warns(&["listed without its value"]);
     let lines = format!("one\r\n{}\r\ntwo \r\n", "x".repeat(1 << 20));
     read(Text, &lines).lists("one", "").warns(&["longer than 1 MiB", "line 3"]);
     try_read(Text, b"", &[(b"one\ngr\xf6\xdfe\ntwo\n", "")])

@@ -93,8 +93,9 @@ pub struct ListEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub column: Option<String>,
-    /// Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, has many bad rows,
-    /// or is less than half as long as a list in service with a hundred keys or more. If the nodes have lost that list, `status.lists[].minKeys` applies.
+    /// Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, has many
+    /// bad rows, or is less than half as long as a list in service with a hundred keys or more. If the nodes have lost
+    /// that list, `status.lists[].minKeys` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 1_099_511_627_776_u64))]
     pub min_keys: Option<u64>,

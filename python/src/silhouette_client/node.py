@@ -18,6 +18,8 @@ from .errors import SilhouetteError
 
 PROGRAM = "silhouette-server"
 
+_NODES: "weakref.WeakSet[LocalNode]" = weakref.WeakSet()
+
 
 class LocalNode:
     """A temporary node for experiments and tests, which runs `silhouette-server --dev` on free local ports.
@@ -55,6 +57,7 @@ class LocalNode:
             # In a session of its own, so that Ctrl-C ends only the call that Python waits for.
             process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True)
         self._stop = weakref.finalize(self, stop, process, os.getpid())
+        _NODES.add(self)
         try:
             with connect(self.endpoint) as client:
                 client.list_rounds()
@@ -65,6 +68,7 @@ class LocalNode:
 
     def close(self) -> None:
         """Stops the node, and deletes its data."""
+        _NODES.discard(self)
         self._stop()
 
     def __enter__(self) -> Self:
@@ -77,6 +81,11 @@ class LocalNode:
 
     def __repr__(self) -> str:
         return f"<silhouette_client.LocalNode at {self.endpoint}>"
+
+
+def is_own_node(endpoints: str | list[str] | None) -> bool:
+    """Returns whether the only endpoint is a `LocalNode` of this program. A local port alone could lead anywhere."""
+    return any(endpoints in (node.endpoint, [node.endpoint]) for node in _NODES)
 
 
 def stop(supervisor: subprocess.Popen[bytes], owner: int) -> None:

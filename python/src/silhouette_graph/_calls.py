@@ -1,6 +1,5 @@
 """What runs share, whether their calls are waited for or awaited."""
 
-import gc
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -8,8 +7,9 @@ from decimal import Decimal
 from difflib import get_close_matches
 from typing import Any, Generic, TypeVar
 
-from silhouette_client import Client, ConnectionOptions, LocalNode, _native
+from silhouette_client import Client, ConnectionOptions, _native
 from silhouette_client import connect as connect_client
+from silhouette_client.node import is_own_node
 
 from ._input import Array
 from ._labels import read_groups
@@ -179,12 +179,6 @@ class Calls:
         """Starts `Run.all`."""
         self.refuse_totals(round)
         return Call(self.native.all(graph._native, round), lambda values: VertexValues(graph.all_vertices, values))
-
-
-def is_own_node(endpoints: str | list[str] | None) -> bool:
-    """Returns whether the only endpoint is a `LocalNode` of this program. A local port alone could lead anywhere."""
-    nodes = (each for each in gc.get_referrers(LocalNode) if type(each) is LocalNode)
-    return any(endpoints in (node.endpoint, [node.endpoint]) for node in nodes if hasattr(node, "endpoint"))
 
 
 def join(

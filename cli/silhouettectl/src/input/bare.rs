@@ -18,7 +18,8 @@ pub(super) fn keys(text: &str, format: Option<Format>, header: Header) -> Option
     let looks_like_json = || jsonl::begins(text) && jsonl::read(text, None).is_ok();
     let read = match format {
         Some(Format::Csv) => table::has_one_column(text).then(|| table::read(text, header, None))?,
-        Some(Format::Jsonl) => (!jsonl::has_values(text)).then(|| jsonl::read(text, None))?,
+        Some(Format::Jsonl) if jsonl::has_values(text) => return None,
+        Some(Format::Jsonl) => Ok(jsonl::read(text, None).ok()?),
         None if looks_like_json() => return keys(text, Some(Format::Jsonl), header),
         _ if lines::has_values(text) => return None,
         _ => lines::keys(&lines::below_titles(text, header)),

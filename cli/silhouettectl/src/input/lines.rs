@@ -171,7 +171,8 @@ fn other_format(text: &str, header: Header, kind: ValueType) -> Option<Result<Re
             Err(problem) => return Some(Err(problem)),
         };
         let read = table::read_pairs(text, &table, header, Some(kind));
-        (table.is_divided() || read.is_ok()).then_some(())?;
+        let begins_with_pair = table.sample.first().is_some_and(|row| row.has_width(2));
+        (begins_with_pair || table.is_divided() || read.is_ok()).then_some(())?;
         (if table.separator.character() == ';' { "separated by semicolons" } else { "separated by commas" }, read)
     } else {
         (SEPARATED_BY_SPACES, words_and_numbers(text, kind)?)

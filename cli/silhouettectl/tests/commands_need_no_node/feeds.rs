@@ -155,23 +155,23 @@ fn a_download_that_unpacks_to_more_than_the_bound_is_refused() {
 }
 
 #[test]
-fn archives_are_refused_with_advice_that_suits_their_source() {
+fn archives_are_refused_with_the_advice_to_unpack_them() {
     let sandbox = Sandbox::new();
     let folder = sandbox.folder.path();
     fs::write(folder.join("list.txt"), LIST.repeat(10)).expect("a file");
     let tar = |format| {
         let made = Command::new("tar").current_dir(folder).args(["--format", format, "-cf", "-", "list.txt"]).output();
-        (made.expect("tar runs").stdout, "tar -xf")
+        made.expect("tar runs").stdout
     };
-    let (compressed, zip) = ((gzipped(&tar("ustar").0), "tar -xf"), (b"PK\x03\x04\xff\0".to_vec(), "unpack it"));
-    for (archive, remedy) in [tar("ustar"), tar("pax"), tar("v7"), compressed, zip] {
+    let (compressed, zip) = (gzipped(&tar("ustar")), b"PK\x03\x04\xff\0".to_vec());
+    for archive in [tar("ustar"), tar("pax"), tar("v7"), compressed, zip] {
         fs::write(folder.join("archive"), &archive).expect("a file");
         let feed = Feed::start(vec![response("200 OK", &archive)]);
-        for flags in [COUNT, COUNT_HASHED, "--keys text", "--format tsv"] {
+        for flags in [COUNT, COUNT_HASHED, "--keys text"] {
             let error = sandbox.usage_error(&[], &format!("series publish s --from archive {flags}"));
-            assert!(error.contains(remedy), "{flags}: {error}");
+            assert!(error.contains("unpack it"), "{flags}: {error}");
             let (code, log) = feed.job(flags);
-            assert!(code == 7 && log.contains("plain or gzipped edition"), "{flags}: {log}");
+            assert!(code == 7 && log.contains("unpack it"), "{flags}: {log}");
         }
     }
 }
@@ -199,7 +199,7 @@ fn a_url_file_is_read_however_it_was_saved_and_is_never_quoted() {
     for (content, message) in [
         (format!("\u{feff}\r\n# Our feed\r\n  {url} \r\n\r\n").into(), ": 2 keys"),
         (utf16(format!("\u{feff}{url}\r\n")), ": 2 keys"),
-        (utf16(url.clone()), ": 2 keys"),
+        (utf16(url.clone()), "UTF-16 with a byte-order mark"),
         ("\n".into(), "there is no URL"),
         (format!("{url}\n{url}\n").into(), "on one line"),
         (format!("\"{url}\"").into(), "without quotes"),

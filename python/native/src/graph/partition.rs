@@ -3,7 +3,7 @@
 use std::{path::PathBuf, sync::Arc};
 
 use pyo3::prelude::*;
-use silhouette_graph::{Epsilon, Origin, Partition as Graph, PartitionError, Undeclared};
+use silhouette_graph::{Epsilon, Partition as Graph, PartitionError, Undeclared};
 
 use super::{EdgeList, ExactEpsilon, Ledger, Numbers, VertexList, input::read_columns};
 use crate::{
@@ -138,11 +138,6 @@ impl Partition {
     #[getter]
     fn names(&self) -> Option<&[String]> {
         self.0.vertex_set().names()
-    }
-
-    #[getter]
-    fn is_declared(&self) -> bool {
-        self.0.origin() == Origin::Declared
     }
 
     #[getter]

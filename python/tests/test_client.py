@@ -193,6 +193,20 @@ def test_numbers_need_a_round_that_records_their_type(client: Client) -> None:
     assert client.get_round(round).workers == ()
 
 
+def test_numbers_that_numpy_would_round_stay_exact_or_are_refused(client: Client) -> None:
+    rows = client.start_round("large-rows", RoundSpec(workers=2, value_type=np.dtype((np.uint64, 2))))
+    client.publish_array(rows, "a", ["a", b"\xff"], [[2**63 + 1, 1], [2**53 + 1, 2.0]])  # type: ignore[arg-type]
+    client.publish_array(rows, "b", ["b"], pd.DataFrame({"x": [2**53 + 1], "y": [2.0]}))
+    found = client.get_array(client.wait(rows), ["a", b"\xff", "b"])  # type: ignore[arg-type]
+    assert found.tolist() == [[2**63 + 1, 1], [2**53 + 1, 2], [2**53 + 1, 2]]
+
+    single = client.start_round("nullable", RoundSpec(workers=1, value_type=int))
+    with pytest.raises(TypeError, match="not a table"):
+        client.publish(single, "a", pd.DataFrame({"rank": [1]}, index=["a"]))
+    client.publish_array(single, "a", [1, 2], pd.Series([2**53 + 1, None], dtype="Int64"))
+    assert client.get_many(client.wait(single), [1, 2]) == [2**53 + 1, None]
+
+
 def test_rows_of_numbers_go_in_and_out(client: Client) -> None:
     row = np.dtype((np.float32, 3))
     round = client.start_round("rows", RoundSpec(workers=2, value_type=row))
@@ -293,7 +307,7 @@ def test_threads_go_on_while_one_waits(client: Client) -> None:
 
 
 def test_copies_and_forked_processes_connect_anew(client: Client) -> None:
-    publish_alone(client, "copies", {"key": 17})
+    publish_alone(client, "copies", {"key": 17}, int)
     assert pickle.loads(pickle.dumps(client)).get("copies", "key", int) == 17
     forked = multiprocessing.get_context("fork").Process(target=read_in_child, args=(client,))
     forked.start()
@@ -337,7 +351,7 @@ s.connect().wait("watched")
 
 
 def test_a_terminal_shows_who_is_waited_for(client: Client) -> None:
-    client.start_round("watched", RoundSpec(workers=2))
+    client.start_round("watched", RoundSpec(workers=2, value_type=int))
     client.publish("watched", "a", {"a": 1})
     screen, terminal = pty.openpty()
     termios.tcsetwinsize(terminal, (24, 80))

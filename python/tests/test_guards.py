@@ -49,7 +49,7 @@ CASES = {
     "an error page as an unhashed list": Case({"web": "a\n"}, {"web": ERROR_PAGE}, "is an HTML page", BOTH, {}),
     "an error page as a hashed list": Case(LONG, {"web": ERROR_PAGE}, "is an HTML page", BOTH),
     "a hosts file as an unhashed list": Case(
-        {"list": "a\n"}, {"list": "0.0.0.0 a.example\n"}, "looks like a hosts file", options={}
+        {"list": "a\n"}, {"list": "0.0.0.0 a.example\n"}, "looks like a hosts file", BOTH, {}
     ),
     "a notice as an unhashed list": Case({"web": names("a", 200)}, {"web": "limit\n"}, "sent a notice", BOTH, {}),
     "a list that has halved": Case(LONG, {"long": names("a", 1_200)}, "cut off", BOTH),

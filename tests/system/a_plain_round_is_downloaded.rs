@@ -109,7 +109,7 @@ async fn the_command_line_says_that_readers_of_a_plain_round_see_all_keys() -> R
     ensure!(closed.code == 1 && closed.stderr.contains("can only be downloaded"), "{closed:?}");
 
     control.run(&start).await?.succeeded()?;
-    let publish = ["round", "publish", "plain", "--worker", "w0", "--from", "-"];
+    let publish = ["round", "publish", "plain", "--worker", "w0", "--from", "-", "--no-header"];
     control.run_with_input(&publish, "key\tvalue\n").await?.succeeded()?;
     control.run(&["round", "wait", "plain"]).await?.succeeded()?;
     control.run(&["round", "get", "plain", "key", "--expect", "value"]).await?.succeeded()?;

@@ -82,8 +82,13 @@ impl Provider {
     async fn publish_with(&self, number: u64, key: &SigningKey, validity: Duration) -> Result<()> {
         let (mut list, id) = (ListBuilder::seeded(KeyKind::Hex, next_seed()?)?, format!("{SERIES}/{number}"));
         (0..ENTRIES).try_for_each(|entry| list.add(hash(entry).as_bytes(), id.as_bytes()))?;
-        let published =
-            self.series()?.publish_hashed(list.finish()?).sign_with(key.clone()).valid_for(validity).await?;
+        let published = self
+            .series()?
+            .publish_hashed(list.finish()?)
+            .sign_with(key.clone())
+            .public_key(key.public_key())
+            .valid_for(validity)
+            .await?;
         ensure!(published.round.id == id, "it is {}", published.round.id);
         Ok(())
     }

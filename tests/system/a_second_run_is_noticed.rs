@@ -52,7 +52,8 @@ impl Way {
             }
             Self::CommandLine => {
                 let lines = pairs.iter().flat_map(|(key, value)| [key, &b"\t"[..], value, b"\n"].concat());
-                let arguments = ["-q", "round", "publish", run.id, "--worker", worker, "--from", "-"];
+                let count = format!("--pairs={}", pairs.len());
+                let arguments = ["-q", "round", "publish", run.id, "--worker", worker, "--from", "-", &count];
                 let outcome =
                     cluster.control().run_with_input(&arguments, &String::from_utf8(lines.collect())?).await?;
                 ensure!(outcome.code <= 1 && !outcome.stderr.contains("warning"), "{outcome:?}");

@@ -41,19 +41,21 @@ async fn bad_lines_of_a_file_do_not_hide_the_other_verdicts() -> Result<()> {
     let provider = Provider::start().await?;
     let key = provider.key.public_key().to_string();
     let arguments = ["series", "check", "blocklist", "news.example", "--from=-", "--public-key", &key, "-o", "json"];
-    let input = "not a name\r\n\tbare.example\r\n\r\nwww.phishing.example\r\n";
+    let input = "no..name\r\nbare.example phishing.example\r\n\r\nwww.phishing.example\r\n";
     let outcome = provider.cluster.control().run_with_input(&arguments, input).await?;
+    let not_whole = "standard input: line 2: this is not one whole key of the list's kind; if the file is a table or a log, select \
+                     the keys with --column";
     let results = json!([
         { "key": "news.example", "verdict": "unlisted" },
-        { "key": "not a name", "line": 1, "verdict": "invalid", "problem": "the key is not a valid host name, IP address or URL" },
-        { "key": null, "line": 2, "verdict": "invalid", "problem": "standard input, line 2, column 1: the key is empty" },
+        { "key": "no..name", "line": 1, "verdict": "invalid", "problem": "the key is not a valid host name, IP address or URL" },
+        { "key": null, "line": 2, "verdict": "invalid", "problem": not_whole },
         { "key": "www.phishing.example", "line": 4, "verdict": "listed", "matched": "phishing.example", "value": "list-1" },
     ]);
     let expected = json!({ "roundId": "blocklist/1", "possiblyOld": false, "results": results });
     assert_eq!((outcome.code, serde_json::from_str::<Value>(&outcome.stdout)?), (8, expected));
 
     let table = provider.cluster.control().run_with_input(&arguments, "0.0.0.0\tphishing.example\n").await?;
-    ensure!(table.code == 2 && table.stdout.is_empty() && table.stderr.contains("--column 2"), "{table:?}");
+    ensure!(table.code == 2 && table.stdout.is_empty() && table.stderr.contains("looks like a table"), "{table:?}");
     provider.cluster.passed();
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::Stdio,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
@@ -16,7 +16,7 @@ use silhouette_report::{
     parts::{DETAILS, INTERFACES},
     report::{Bound, Report, Row, grouped},
 };
-use tokio::{io::AsyncReadExt as _, process::Command};
+use tokio::{io::AsyncReadExt as _, process::Command, time::sleep};
 
 use crate::{
     rounds::{cluster, median},
@@ -28,6 +28,8 @@ const SHORT_KEY_BYTES: usize = 12;
 const LONG_KEY_BYTES: usize = 100;
 /// The interfaces take turns this often.
 const TURNS: usize = 3;
+/// The time that the node gets to erase a thousand pairs of a deleted round, which no call shows.
+const ERASING: Duration = Duration::from_micros(500);
 const PRIVATE: &str = "private";
 const PLAIN: &str = "plain";
 
@@ -166,7 +168,7 @@ impl<'a> Setting<'a> {
         if let Some(uid) = started {
             ensure!(administrator.get_round(uid).await?.workers_published == 1, "nothing was published");
             administrator.delete_round(uid).await?;
-            self.settle(uid).await?;
+            sleep(ERASING * (self.pairs.len() / 1_000) as u32).await;
         }
         Ok(seconds)
     }

@@ -14,7 +14,7 @@ use super::{
     pruning::{Successor, expiry_of, is_list},
     publication::ListOptions,
     replacing::{DEADLINE, list_spec, missing_memory, not_pruned, spec_within},
-    safeguards::{PROTECTED_ENTRIES, check_min_keys, judge_keys},
+    safeguards::{PROTECTED_ENTRIES, Suspicion, check_min_keys, judge_keys},
 };
 use crate::{
     Error, Phase, Progress, Reason, Round, RoundSpec,
@@ -48,7 +48,7 @@ pub struct UnhashedContent {
     chunks: Chunks,
     longest_key: u64,
     /// Why readers would not find the keys.
-    suspicion: Option<String>,
+    suspicion: Option<Suspicion>,
     /// Lacks the options of every list, and the bounds on pairs and keys, which depend on the cluster's limits.
     spec: RoundSpec,
     may_be_empty: bool,
@@ -228,12 +228,15 @@ impl PublishList<'_> {
                 )?;
             }
             match suspicion {
-                Some(problem) if min_keys.is_none() => {
+                Some(Suspicion::Serious(problem)) => {
+                    return Err(Error::InvalidArgument(format!("nothing was published: {problem}")));
+                }
+                Some(Suspicion::Slight(problem)) if min_keys.is_none() => {
                     let problem =
                         format!("nothing was published: {problem}; to publish these keys as they are, give min_keys");
                     return Err(Error::InvalidArgument(problem));
                 }
-                Some(problem) => series.client.network.warnings.add(problem),
+                Some(Suspicion::Slight(problem)) => series.client.network.warnings.add(problem),
                 None => {}
             }
             series.warn_unless_verifiable(None);

@@ -98,7 +98,7 @@ const fn has_halved(before: u64, now: u64) -> bool {
 pub(super) enum Suspicion {
     /// It is a reason to stop the publication.
     Serious(String),
-    /// It gives a warning.
+    /// The publisher may well mean it.
     Slight(String),
 }
 
@@ -128,16 +128,16 @@ pub(super) fn judge_source(source: &SourceSize<'_>, list_entries: u64) -> Option
 }
 
 /// Says so if the keys of an unhashed list are the lines of a web page, or of a file that has more than a key in each line.
-pub(super) fn judge_keys(pairs: &[(Vec<u8>, Vec<u8>)]) -> Option<String> {
+pub(super) fn judge_keys(pairs: &[(Vec<u8>, Vec<u8>)]) -> Option<Suspicion> {
     let (first, rest) = pairs.split_at(pairs.len().min(JUDGED_KEYS));
     let sample = first.iter().chain(&rest[rest.len().saturating_sub(JUDGED_KEYS)..]);
     let keys: Vec<_> = sample.map(|(key, value)| value.is_empty().then_some(&key[..])).collect::<Option<_>>()?;
     let text = keys.join(&b'\n');
     let text = String::from_utf8_lossy(&text);
     if is_html(&text) {
-        return Some("the input is an HTML page, not a list; check the download".to_owned());
+        return Some(Suspicion::Serious("the input is an HTML page, not a list; check the download".to_owned()));
     }
-    suggest_flags(&text).map(|advice| format!("{advice}; that is an option of publish_hashed"))
+    suggest_flags(&text).map(|advice| Suspicion::Slight(format!("{advice}; that is an option of publish_hashed")))
 }
 
 /// Fails if a list has fewer entries than its publisher demands.

@@ -11,6 +11,8 @@ pub struct Row<'a> {
     pub fields: Vec<Cow<'a, str>>,
     /// How many line breaks its quoted fields have.
     pub line_breaks: usize,
+    /// The columns of the fields that go on after their closing quote, such as `"Best" one`. Those have lost their quotes.
+    pub misquoted: Vec<usize>,
 }
 
 impl Row<'_> {

@@ -86,7 +86,7 @@ impl Splitter {
     /// The row at the beginning of a text, which is in this line, and its length together with its line end.
     pub fn row<'a>(&mut self, text: &'a str, line: usize) -> Result<(Row<'a>, usize), RowError> {
         let (first, mut length) = first_line(text);
-        let (mut row, most) = (Row { line, fields: Vec::with_capacity(4), line_breaks: 0 }, self.max_fields + 1);
+        let (mut row, most) = (Row { line, fields: Vec::with_capacity(4), ..Row::default() }, self.max_fields + 1);
         match self.separator {
             Separator::Mark(mark) if first.contains('"') => length = self.read_with_quotes(text, mark, &mut row)?,
             Separator::Blanks => row.fields.extend(words(first).take(most)),
@@ -127,9 +127,11 @@ impl Splitter {
                 rest = trimmed;
             }
             let (written, field) = self.field(rest, mark)?;
+            let is_misquoted = written.starts_with('"') && unquoted(written.trim_end()).is_none();
+            row.misquoted.extend(is_misquoted.then_some(row.fields.len()));
             if first_line(written).0.len() < written.len() {
                 long_fields += 1;
-                if long_fields > MAX_LONG_FIELDS || unquoted(written.trim_end()).is_none() {
+                if long_fields > MAX_LONG_FIELDS || is_misquoted {
                     return Err(RowError::OpenQuote);
                 }
                 row.line_breaks += lines(written).count() - 1;

@@ -27,7 +27,7 @@ use crate::KeyKind;
 const TABLE: &str = "this looks like a table; select the keys with --column and a column's name or number, or give --format lines if \
                      each whole line is a key";
 const QUOTES: &str =
-    "every line is in quotes; give --format csv to remove them, or --format lines if they are part of the keys";
+    "the text is in quotes; give --format csv to remove them, or --format lines if they are part of the keys";
 const ONLY_HOSTS: &str = "the selected column has only hosts, so the pages in these rows would not be checked; select a column of \
                           whole URLs, or write them to a file first, such as with awk '{print $5 $8}' if the hosts are in column 5 \
                           and the paths in column 8";
@@ -38,6 +38,8 @@ const NOT_A_KEY: &str =
 const UNEVEN: &str = "the row has another number of fields than the others, so its key may be cut or in another column; put fields \
                       that contain the separator in quotes";
 const LONG_ROW: &str = "a quoted field continues in the next line, and may hide other rows; keep each row on one line";
+const MISQUOTED: &str =
+    "the field goes on after its closing quote; put all of it in quotes, and double those within it";
 const UNUSUAL_ROW: &str = "this row is above the column names; move or remove it";
 const SPACE: &str =
     "the URL has a space, after which other text may begin; write spaces in URLs as %20, or give --format lines";
@@ -128,9 +130,13 @@ impl Keys<'_> {
                     if kind == KeyKind::Text { index >= captions } else { self.table.is_typical(row.field(0)) };
                 row.fields.len() == 1 && (is_key || has_title && index == 0)
             };
-            (rows.len() > 1 || table.separator.character() == '\t') && !rows.iter().enumerate().any(is_plain_key)
+            // A single key may have a comma, but empty fields after it are a spreadsheet's.
+            let has_empty_columns = |row: &Row<'_>| row.fields.last().is_some_and(|field| field.is_empty());
+            (rows.len() > 1 || table.separator.character() == '\t' || rows.iter().any(has_empty_columns))
+                && !rows.iter().enumerate().any(is_plain_key)
         };
-        if silhouette_table::Table::readings(beginning, b"|,;\t", |line| is_comment(kind, line)).iter().any(is_table) {
+        let readings = silhouette_table::Table::readings(beginning, b"|,;\t", |line| is_comment(kind, line));
+        if readings.iter().any(is_table) || is_log_of_text(self.table) {
             return Err(FileError::Ambiguous(TABLE));
         }
         let mut lines = line::significant_lines(beginning).peekable();
@@ -156,8 +162,12 @@ impl Keys<'_> {
             } else if !content.trim().is_empty() && !std::mem::take(&mut has_title) {
                 let quoted = unquoted(content.trim()).filter(|_| may_be_quoted);
                 let is_added = self.add(line, quoted.as_deref().unwrap_or(content), has_replaced);
-                if is_added && !is_whole && quoted.is_none() && self.may_end_at_space(content.trim()) {
-                    self.doubt(line, SPACE);
+                if is_added && !is_whole && quoted.is_none() {
+                    if self.may_end_at_space(content.trim()) {
+                        self.doubt(line, SPACE);
+                    } else if unquoted(content).is_some() {
+                        self.doubt(line, QUOTES);
+                    }
                 }
             }
             text.skip_line()?;
@@ -219,6 +229,11 @@ impl Keys<'_> {
         let lacks_query = || !key.contains('?') && is_query(row.field(column + 1).trim());
         if row.line_breaks > 0 {
             self.doubt(row.line, LONG_ROW);
+        } else if row.misquoted.contains(&column) {
+            self.doubt(row.line, MISQUOTED);
+        } else if column + 1 == self.table.width && !row.has_width(self.table.width) {
+            // Only the rows of a log get here with further fields.
+            self.doubt(row.line, UNEVEN);
         } else if self.table.kind == KeyKind::Url && (lacks_path() || lacks_query()) {
             self.doubt(row.line, URL_APART);
         }
@@ -256,6 +271,15 @@ impl Keys<'_> {
     fn doubt(&mut self, line: usize, problem: &'static str) {
         self.file.doubtful_rows.push((line, FileError::NoKey { line, problem }));
     }
+}
+
+/// Whether all lines of text have the same number of words, and most have both a name and a number or time. Neither people's names
+/// nor phone numbers look like that.
+fn is_log_of_text(table: &Table<'_>) -> bool {
+    let has_word = |row: &Row<'_>, begins: fn(char) -> bool| row.fields.iter().any(|word| word.starts_with(begins));
+    let is_even =
+        table.separator == Separator::Blanks && table.sample.len() > 1 && table.evenness() == table.sample.len();
+    is_even && table.most(|row| has_word(row, char::is_alphabetic) && has_word(row, char::is_numeric))
 }
 
 /// Whether a row is surely not meant to have a key.

@@ -88,7 +88,7 @@ impl<'a> Selection<'a> {
                 _ if self.has_further_rows(rest) => RowKind::Bad(Finding::OpenQuote),
                 _ => RowKind::CutOff,
             };
-            visit(&Row { line, fields: vec![first_line(rest).0.into()], line_breaks: 0 }, kind, has_replaced)?;
+            visit(&Row { line, fields: vec![first_line(rest).0.into()], ..Row::default() }, kind, has_replaced)?;
             text.skip_line()?;
         }
         Ok(())

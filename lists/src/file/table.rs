@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, cmp::Reverse, ops::Deref};
 
-use silhouette_table::{Row, SAMPLE_ROWS, Separator, Splitter, declared_separator};
+use silhouette_table::{Row, RowError, SAMPLE_ROWS, Separator, Splitter, declared_separator};
 
 use super::{finding::excerpt, key::is_key, line};
 use crate::{
@@ -74,12 +74,16 @@ impl<'a> Table<'a> {
             }
             _ => Some(with(Separator::LogBlanks)).filter(|table| table.is_divided()),
         };
+        // A row with too many fields is left out of every sample, but it is not a single column.
+        let is_too_wide =
+            |separator: &Separator| matches!(Splitter::new(*separator).row(text, 1), Err(RowError::TooWide(_)));
+        let last_resort = || marks.iter().copied().map(Separator::Mark).find(is_too_wide).unwrap_or(Separator::NONE);
         match divided.min_by_key(|table| (Reverse(table.evenness()), table.key_column().is_none())) {
             // In a web server's log, the names of browsers have commas and semicolons.
             Some(table) if kind != KeyKind::Text && table.key_column().is_none() => {
                 words().filter(|words| words.is_log() && words.key_column().is_some()).unwrap_or(table)
             }
-            table => table.or_else(words).unwrap_or_else(|| with(Separator::NONE)),
+            table => table.or_else(words).unwrap_or_else(|| with(last_resort())),
         }
     }
 

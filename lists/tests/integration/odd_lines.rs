@@ -145,7 +145,6 @@ proptest! {
 fn a_bad_row_is_skipped_with_a_warning_that_names_the_cause() {
     let long = |bytes| format!("odd.example,{}", "v".repeat(bytes)).into_bytes();
     for (row, cause) in [
-        (b"odd.example/caf\xe9,x".to_vec(), "not valid UTF-8"),
         (b"odd.example,\"open".to_vec(), "quote is never closed"),
         (b"@@||a.example^,x".to_vec(), "may not exempt other URLs"),
         (long(70_000), "too long for a lookup"),

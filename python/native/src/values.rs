@@ -64,14 +64,20 @@ fn type_of(object: &Bound<'_, PyAny>) -> PyResult<ValueType> {
         Ok(ValueType::F64)
     } else {
         let class = object.get_type().name()?;
-        Err(PyTypeError::new_err(format!("a value is bytes, str, int or float, not {class}")))
+        Err(PyTypeError::new_err(format!(
+            "a value is bytes, str, int or float, not {class}; publish_array takes rows of numbers"
+        )))
     }
 }
 
 fn encode(kind: ValueType, object: &Bound<'_, PyAny>) -> PyResult<Vec<u8>> {
     match kind {
         ValueType::Text | ValueType::Json => Ok(object.extract::<String>()?.into_bytes()),
-        ValueType::I64 => Ok(object.extract::<i64>()?.to_le_bytes().to_vec()),
+        ValueType::I64 => {
+            let advice =
+                |error| with_note(object.py(), error, "for integers from 2**63 on, give value_type=numpy.uint64");
+            Ok(object.extract::<i64>().map_err(advice)?.to_le_bytes().to_vec())
+        }
         ValueType::U64 => Ok(object.extract::<u64>()?.to_le_bytes().to_vec()),
         ValueType::F64 => {
             let number = object.extract::<f64>()?;
@@ -131,8 +137,12 @@ impl Pairs {
             return Ok(pairs);
         };
         for (position, (_, value)) in pairs.iter_mut().enumerate() {
-            let problem =
-                || format!("the round has values of type {}, unlike that at position {position}", recorded.name());
+            let problem = || {
+                format!(
+                    "the round has values of type {}, which cannot hold that at position {position} exactly",
+                    recorded.name()
+                )
+            };
             *value = convert(kind, value, recorded).ok_or_else(|| Error::InvalidArgument(problem()))?.into_owned();
         }
         Ok(pairs)

@@ -1,6 +1,7 @@
 """Encodes pairs, and finds the mistakes for which a node would refuse them, before they are saved."""
 
 from collections.abc import Hashable, Iterable
+from numbers import Integral
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -31,6 +32,8 @@ def encode_checked(pairs: StepPairs, spec: RoundSpec) -> list[tuple[bytes, bytes
             raise TypeError("rows need a spec with their value_type, such as np.dtype((np.float32, 16))")
         elif spec.value_type == "f64":
             kind = "f64"  # So that 0 may stand beside 0.5.
+        elif spec.value_type == "u64" and isinstance(first, Integral):
+            kind = "u64"
     encoded = encode_publication(listed, kind, spec)
 
     keys, lengths = {key for key, _ in encoded}, {len(value) for _, value in encoded}

@@ -2,6 +2,7 @@
 
 from collections.abc import Hashable, Iterable, Mapping
 from contextlib import suppress
+from numbers import Integral
 from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, get_args
 
 import numpy as np
@@ -40,6 +41,10 @@ class Items(Protocol[KeyT, ItemT]):
 Pairs: TypeAlias = Items[Hashable, Any] | Iterable[tuple[Key, Value]]
 
 TYPES: Mapping[type, TypeName] = {bytes: "bytes", str: "text", int: "i64", float: "f64"}
+
+NUMBER_BYTES = 8
+"""The length of a single number in a round."""
+
 DTYPES: Mapping[TypeName | None, str] = {"i64": "int64", "u64": "uint64", "f64": "float64", None: "float64"}
 
 
@@ -62,11 +67,15 @@ def number_type(dtype: np.dtype[Any]) -> StoredType:
     kinds: dict[str, TypeName] = {"b": "i64", "i": "i64", "u": "u64", "f": "f64"}
     if dtype.base.kind not in kinds:
         raise TypeError(f"values are numbers, not {dtype}; use publish and get_many for others")
+    if dtype.itemsize > NUMBER_BYTES and not dtype.shape:
+        raise TypeError(f"storing {dtype} would round it; convert it first, with astype")
     return np.dtype((dtype.base.newbyteorder("<"), dtype.shape)) if dtype.shape else kinds[dtype.kind]
 
 
 def pairs(given: Pairs) -> Iterable[tuple[Hashable, Any]]:
     """Returns the pairs of a dictionary or an iterable."""
+    if hasattr(given, "columns"):
+        raise TypeError('pairs are not a table; pass one of its columns, such as table["rank"], or use publish_array')
     return given.items() if hasattr(given, "items") else given
 
 
@@ -106,31 +115,45 @@ def columns(
     If the values have more axes than the keys, each key has a row. `row` is the type of the round's rows, if known.
     """
     refuse_table(keys)
-    numbers: Array = np.ma.asarray(values)
+    numbers, dtype = _numbers(values)
     masked_keys = unchanged(keys)
     shape, axes = masked_keys.shape, masked_keys.ndim
     if numbers.shape[:axes] != shape or (row is not None and numbers.size and numbers.shape[axes:] != row.shape):
         wanted = "" if row is None else f", and the round's rows {row.shape}"
         raise ValueError(f"keys have shape {shape}{wanted}, but values {numbers.shape}")
-    kind = number_type(np.dtype((numbers.dtype, numbers.shape[axes:])))
+    kind = number_type(np.dtype((dtype, numbers.shape[axes:])))
     has_gaps = np.ma.getmaskarray(numbers).any(axis=tuple(range(axes, numbers.ndim)))
     present = ~(np.ma.getmaskarray(masked_keys) | has_gaps)
     if isinstance(kind, str):
-        # numpy has rounded the large integers of a list that also has floats.
-        listed = (numbers if hasattr(values, "dtype") else unchanged(values)).data[present].tolist()
+        listed = numbers.data[present].tolist()
     else:
         kind = kind if row is None else row
         listed = _row_bytes(numbers.data[present], kind)
     return zip(masked_keys.data[present].tolist(), listed, strict=True), kind
 
 
+def _numbers(values: npt.ArrayLike) -> tuple[Array, np.dtype[Any]]:
+    """Returns the very numbers that were given, and a type for them. pandas' `NA` is masked."""
+    numbers: Array = np.ma.asarray(values)
+    kind = numbers.dtype.kind
+    if isinstance(values, np.ndarray) or kind not in "fO" or (kind == "f" and np.all(abs(numbers.data) < 2**53)):
+        return numbers, numbers.dtype
+    # To find a common type, numpy may have rounded large integers, or turned NA into NaN.
+    objects = np.asarray(values, object)
+    is_na = np.reshape([type(each).__name__ == "NAType" for each in objects.flat], objects.shape)
+    given = objects[~is_na].tolist()
+    if all(isinstance(each, Integral) for each in given):
+        dtype = np.dtype("u8" if max(given, default=0) >= 2**63 else "i8")
+    else:
+        dtype = numbers.dtype if kind == "f" else np.asarray(given).dtype
+    return np.ma.MaskedArray(objects, is_na | np.ma.getmaskarray(numbers)), dtype
+
+
 def _row_bytes(rows: npt.NDArray[Any], row: np.dtype[Any]) -> list[bytes]:
     with np.errstate(all="ignore"):
         stored = np.ascontiguousarray(rows, row.base)
-        is_exact = stored.dtype == rows.dtype or (
-            np.array_equal(stored, rows, equal_nan=True)
-            and np.array_equal(stored.astype(rows.dtype), rows, equal_nan=True)
-        )
+        is_same = (stored == rows) & (stored.astype(rows.dtype) == rows)
+        is_exact = np.all(is_same | (np.isnan(stored) & (rows != rows)))
     if not is_exact:
         raise ValueError(f"storing these numbers as {row.base} would change them; convert them first, with astype")
     return cast(list[bytes], stored.reshape(-1).view(f"V{row.itemsize}").tolist())
@@ -146,8 +169,14 @@ def masked(found: tuple[list[Any], TypeName | None], keys: npt.ArrayLike, dtype:
             raise ValueError(f"the round's values are not rows of shape {row.shape} and type {row.base}")
         rows = np.ma.MaskedArray(np.zeros((len(values), *row.shape), row.base), True)
         rows[~absent] = np.frombuffer(b"".join(present), row)
-        return rows.reshape(np.shape(keys) + row.shape)
+        return rows.reshape(unchanged(keys).shape + row.shape)
     if dtype is None and recorded not in DTYPES:
         raise TypeError(f"the round has values of type {recorded}; use get_many for them, or give the dtype of rows")
+    if recorded == "bytes" and np.dtype(dtype).itemsize != NUMBER_BYTES:
+        raise TypeError(
+            f"the round has no single numbers; for rows, give a dtype such as ({np.dtype(dtype).name!r}, 16)"
+        )
     numbers = [0 if value is None else value for value in values]
-    return np.ma.MaskedArray(numbers, absent, DTYPES[recorded] if dtype is None else dtype).reshape(np.shape(keys))
+    return np.ma.MaskedArray(numbers, absent, DTYPES[recorded] if dtype is None else dtype).reshape(
+        unchanged(keys).shape
+    )

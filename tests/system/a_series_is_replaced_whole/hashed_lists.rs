@@ -255,7 +255,7 @@ async fn an_invalid_key_is_an_error_that_names_its_place_but_not_the_key() -> Re
     ensure!(found.stderr == "list/1 is not verified: it has no signature\n", "{found:?}");
     ensure!(publisher.get("matched", &format!("--from {visited}")).await? == json!(["ads.example", "scam.example"]));
 
-    let broken = publisher.file("broken.txt", &format!("{lines}secret words\n"))?;
+    let broken = publisher.file("broken.txt", &format!("{lines}secret..example\n"))?;
     for (keys, place) in [("ads.example secret..example", "key 2 "), (&format!("a.example --from {broken}"), "line 4 ")]
     {
         let outcome = publisher.run(&format!("get list {keys}")).await?;

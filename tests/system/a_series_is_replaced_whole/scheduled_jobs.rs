@@ -21,9 +21,10 @@ async fn a_pinned_public_key_refuses_another_signer_before_the_file_is_read() ->
     refused(&publisher.publish(&list, &format!("--keys host --sign-with {key} --public-key=")).await?, 2, &["empty"])?;
     publisher.publish(&list, &format!("--keys host --sign-with {key} --public-key {public}")).await?.succeeded()?;
 
-    // Without the flag, the wrong key is published. However often that happens, the readable list stays the spare one.
-    for is_change in [true, false] {
-        let published = publisher.publish(&list, &format!("--keys host --sign-with {other}")).await?;
+    refused(&publisher.publish(&list, &format!("--keys host --sign-with {other}")).await?, 1, &["[WRONG_SIGNER]"])?;
+    // However often a confirmed key publishes the same entries, the readable list stays the spare one.
+    for (confirmation, is_change) in [(format!("--public-key {other_public}"), true), (String::new(), false)] {
+        let published = publisher.publish(&list, &format!("--keys host --sign-with {other} {confirmation}")).await?;
         ensure!(published.code == 0 && published.stderr.contains("another key") == is_change, "{published:?}");
     }
     // It also does once the job is mended, here with a public key that Windows has saved.
@@ -75,20 +76,23 @@ async fn once_the_other_entries_have_expired_the_previous_list_is_kept_and_a_rol
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_notice_never_replaces_a_hundred_hashed_entries_and_other_falls_get_a_warning() -> Result<()> {
+async fn a_hashed_list_of_a_hundred_entries_halves_or_has_many_bad_rows_only_with_min_keys() -> Result<()> {
     let publisher = Publisher::new().await?;
     for entries in [100, 900] {
         publisher.publish(&domains(0..entries), "--keys text").await?.succeeded()?;
         refused(&publisher.publish(NOTICE, "--keys text").await?, 1, &["notice", "--min-keys 1", "[LIST_TOO_SHORT]"])?;
     }
+    refused(&publisher.publish(&domains(0..400), "--keys text").await?, 1, &["--min-keys 400", "[LIST_TOO_SHORT]"])?;
+    let damaged = domains(0..700) + &"no..name\n".repeat(100);
+    refused(&publisher.publish(&damaged, "--keys host").await?, 1, &["100 of the 800 rows", "--min-keys 700"])?;
+    publisher.publish(&damaged, "--keys host --min-keys 700").await?.succeeded()?;
     for (before, after, flags, is_warned) in [
-        (900, 91, "", false),
-        (900, 90, "", true),
-        (99, 3, "", true),
+        (900, 500, "", false),
+        (90, 3, "", false),
         (100, 1, "--min-keys 1", true),
         (3_000, 1_001, "--min-keys 1000", true),
     ] {
-        publisher.publish(&domains(0..before), "--keys host").await?.succeeded()?;
+        publisher.publish(&domains(0..before), "--keys host --min-keys 1").await?.succeeded()?;
         let fallen = publisher.publish(&domains(0..after), &format!("--keys host {flags}")).await?;
         let advice = "once the list is published, `silhouettectl series rollback list`";
         ensure!(fallen.code == 0 && fallen.stderr.contains(advice) == is_warned, "{before}: {fallen:?}");
@@ -98,19 +102,18 @@ async fn a_notice_never_replaces_a_hundred_hashed_entries_and_other_falls_get_a_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_notice_replaces_a_hundred_unhashed_pairs_only_if_it_was_not_downloaded() -> Result<()> {
+async fn a_notice_replaces_a_hundred_unhashed_pairs_only_with_min_keys() -> Result<()> {
     let publisher = Publisher::new().await?;
     let series = publisher.cluster.client()?.series("list");
     let notice = || series.publish([(NOTICE, "")]);
     for pairs in [100, 1_000, 1_024, 3_000] {
         publisher.publish(&domains(0..pairs), "").await?.succeeded()?;
-        let refusal = notice().downloaded().await.err().with_context(|| format!("it has replaced {pairs} pairs"))?;
+        let refusal = notice().await.err().with_context(|| format!("it has replaced {pairs} pairs"))?;
         ensure!(refusal.known_reason() == Some(Reason::ListTooShort), "{refusal}");
     }
-    notice().dry_run().await?;
-    notice().downloaded().min_keys(1).dry_run().await?;
-    publisher.publish(&domains(0..99), "").await?.succeeded()?;
-    notice().downloaded().await?;
+    notice().min_keys(1).dry_run().await?;
+    publisher.publish(&domains(0..99), "--min-keys 1").await?.succeeded()?;
+    notice().await?;
     publisher.cluster.passed();
     Ok(())
 }

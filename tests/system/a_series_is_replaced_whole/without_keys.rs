@@ -6,20 +6,20 @@ use serde_json::json;
 use super::hashed_lists::{ERROR_PAGE, Publisher, domains, refused};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_in_a_known_form_is_published_as_it_is_with_a_warning_that_names_the_flags() -> Result<()> {
+async fn a_file_in_a_known_form_is_refused_with_the_flags_that_read_it() -> Result<()> {
     let publisher = Publisher::new().await?;
-    for (content, key, flags) in [
-        ("||ads.example^\n||scam.example^\n", "||ads.example^", "--keys domain"),
-        ("0.0.0.0 ads.example\n0.0.0.0 scam.example\n", "0.0.0.0 ads.example", "--keys "),
-        ("1,ads.example\n2,scam.example\n", "1", "--column 2"),
-        ("+1 2025550100\n+44 2079460000\n", "+44", "--keys text"),
+    for (content, key, flags, insisting) in [
+        ("||ads.example^\n||scam.example^\n", "||ads.example^", "--keys domain", "--format lines"),
+        ("0.0.0.0 ads.example\n0.0.0.0 scam.example\n", "0.0.0.0 ads.example", "--keys ", "--format lines"),
+        ("1,ads.example\n2,scam.example\n", "1", "--column 2", "--format csv"),
     ] {
-        let published = publisher.publish(content, "").await?;
-        let is_advice = |line: &str| line.starts_with("warning: ") && line.contains(flags);
-        ensure!(published.code == 0 && published.stderr.lines().any(is_advice), "{published:?}");
+        refused(&publisher.publish(content, "").await?, 2, &[flags, "--format"])?;
+        publisher.publish(content, insisting).await?.succeeded()?;
         let found = publisher.control.json(&["series", "get", "list", key, "ads.example"]).await?;
         ensure!(found[0]["value"].is_string() && found[1]["value"].is_null(), "{found}");
     }
+    let split = publisher.publish("+1 2025550100\n+44 2079460000\n", "").await?;
+    ensure!(split.code == 0 && split.stderr.contains("--keys text"), "{split:?}");
     let listed = publisher.run("list").await?.stdout;
     ensure!(listed.starts_with("NAME   SERVING   ROUNDS   CAPACITY   AGE\n"), "{listed}");
     publisher.cluster.passed();
@@ -44,16 +44,15 @@ async fn a_refusal_names_the_flags_that_read_the_file() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_error_page_is_refused_unless_a_format_is_given_and_a_halved_list_causes_a_warning() -> Result<()> {
+async fn an_error_page_and_a_halved_list_are_refused_unless_the_publisher_insists() -> Result<()> {
     let publisher = Publisher::new().await?;
     let whole = publisher.publish(&domains(0..4_000), "").await?;
     ensure!(whole.stderr == "standard input: 4000 keys\ncreated series list, which had no list\n", "{whole:?}");
     refused(&publisher.publish(ERROR_PAGE, "").await?, 2, &["HTML", "--format"])?;
     ensure!(publisher.get("roundId", "s3999.example").await? == json!(["list/1"]));
 
-    let halved = publisher.publish(&domains(0..800), "").await?;
-    ensure!(halved.code == 0 && halved.stderr.contains("warning: ") && halved.stderr.contains("--keys"), "{halved:?}");
-    publisher.publish(ERROR_PAGE, "--format tsv").await?.succeeded()?;
+    refused(&publisher.publish(&domains(0..800), "").await?, 1, &["--min-keys 800", "[LIST_TOO_SHORT]"])?;
+    publisher.publish(ERROR_PAGE, "--format tsv --min-keys 1").await?.succeeded()?;
     ensure!(publisher.get("value", "<html>").await? == json!([""]));
     refused(&publisher.publish(&domains(0..800), "--keys domain").await?, 1, &["series delete", "[SERIES_MIXED]"])?;
     publisher.cluster.passed();

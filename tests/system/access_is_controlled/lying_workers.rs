@@ -129,7 +129,12 @@ async fn a_worker_named_publisher_can_replace_a_signed_list_but_its_readers_get_
     ensure!(series.get("site1.example").await? == Some(b"true".to_vec()));
 
     let liar = setting.worker("publisher", &[]).await?;
-    liar.series("blocklist").publish_hashed(domains("false")?).sign_with(SigningKey::generate()?).await?;
+    let forged = SigningKey::generate()?;
+    liar.series("blocklist")
+        .publish_hashed(domains("false")?)
+        .public_key(forged.public_key())
+        .sign_with(forged)
+        .await?;
     refused(series.get("site1.example").await, "LIST_NOT_SIGNED")?;
     setting.cluster.passed();
     Ok(())

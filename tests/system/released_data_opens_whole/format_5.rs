@@ -106,7 +106,8 @@ impl Opened {
         ] {
             let (series, mut list) = (client.series(name), ListBuilder::seeded(kind, next_seed()?)?);
             list.add(key.as_bytes(), b"")?;
-            series.publish_hashed(list.finish()?).sign_with(SigningKey::generate()?).await?;
+            let signer = SigningKey::generate()?;
+            series.publish_hashed(list.finish()?).public_key(signer.public_key()).sign_with(signer).await?;
             ensure!(series.get(key).await?.is_some(), "{name} was not replaced");
             assert_eq!(series.rounds().await?.len(), kept.len() + 1, "{name}");
             self.serves(&series.rollback().await?.restored.id).await?;

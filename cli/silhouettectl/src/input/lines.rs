@@ -32,6 +32,9 @@ struct Line<'a> {
 
 /// Reads pairs.
 pub(super) fn pairs(text: &str, header: Header, kind: ValueType) -> Result<Read, LocatedProblem> {
+    if kind == ValueType::Text {
+        refuse_quoted_values(text)?;
+    }
     lines_of_pairs(text, kind).or_else(|problem| other_format(text, header, kind).unwrap_or(Err(problem)))
 }
 
@@ -142,6 +145,19 @@ fn lines_of_pairs(text: &str, kind: ValueType) -> Result<Read, LocatedProblem> {
     }
 }
 
+/// Refuses a value with doubled quotes, or one whose quotes may go on in the next line. pandas and Excel write tabs in that way.
+fn refuse_quoted_values(text: &str) -> Result<(), LocatedProblem> {
+    if !text.contains("\t\"") || has_quoted_keys(text) {
+        return Ok(());
+    }
+    let is_quoted = |value: &str| match unquoted(value) {
+        Some(content) => content.contains('"'),
+        None => value.strip_prefix('"').is_some_and(|rest| !rest.is_empty() && !rest.contains('"')),
+    };
+    let line = lines(text).find(|line| line.split().is_some_and(|(_, value)| is_quoted(value)));
+    line.map_or(Ok(()), |line| Err(Place::line(line.number).with(Problem::QuotedValue)))
+}
+
 /// Whether every key is quoted, as R and other programs write text.
 fn has_quoted_keys(text: &str) -> bool {
     lines(text).all(|line| unquoted(split_before(line.text, *b"\t").0).is_some())
@@ -204,7 +220,7 @@ fn word_and_number(text: &str, may_be_quoted: bool) -> Option<(Cow<'_, str>, &st
 }
 
 /// Refuses pairs whose separator was guessed, if every line suggests another reading.
-fn check_guess(text: &str, pairs: &Pairs) -> Result<(), LocatedProblem> {
+pub(super) fn check_guess(text: &str, pairs: &Pairs) -> Result<(), LocatedProblem> {
     // `alice 3,5` and `Alderland 2,866`, but not `Alder, 3`.
     let ends_in_number = |line: &str| {
         let last = line.trim_end().rsplit_once([' ', '|']).map_or("", |(_, last)| last.trim_start_matches(['-', '+']));
@@ -224,7 +240,7 @@ fn check_guess(text: &str, pairs: &Pairs) -> Result<(), LocatedProblem> {
 
     let Some(first) = pairs.numbered_keys().next().map(|(line, _)| line) else { return Ok(()) };
     let rows = || pairs.iter().zip(lines(text).skip_while(|line| line.number < first).map(|line| line.text));
-    let doubt = if rows().all(|(_, line)| ends_in_number(line)) {
+    let reason = if rows().all(|(_, line)| ends_in_number(line)) {
         "the comma may be part of a number"
     } else if rows().all(|(pair, line)| is_wrapped(pair, line)) {
         "every key would begin with a bracket or an apostrophe"
@@ -233,7 +249,12 @@ fn check_guess(text: &str, pairs: &Pairs) -> Result<(), LocatedProblem> {
     } else {
         return Ok(());
     };
-    Err(Place::line(first).with(Problem::Guess(doubt)))
+    let remedy = if text.contains([',', ';']) {
+        "at their commas or semicolons with --format csv"
+    } else {
+        "at their spaces with --column 1,2"
+    };
+    Err(Place::line(first).with(Problem::Guess { reason, remedy }))
 }
 
 #[cfg(test)]

@@ -83,8 +83,11 @@ impl InputFile<'_> {
             Ok(read) => (read, has_only_keys),
             Err(problem) => {
                 let keys = (allows_bare_keys && !problem.is_about_a_value()).then(read_bare_keys).flatten();
-                let has_titles =
-                    || header == Header::Unknown && read_with(Header::Present).is_ok_and(|read| !read.pairs.is_empty());
+                let has_titles = || {
+                    header == Header::Unknown
+                        && read_with(Header::Present)
+                            .map_or_else(|problem| problem.is_about_row_numbers(), |read| !read.pairs.is_empty())
+                };
                 let Some(keys) = keys else {
                     let advice = if has_titles() {
                         "; if the first line has column names, add --header"

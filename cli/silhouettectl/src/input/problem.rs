@@ -64,12 +64,22 @@ pub(crate) enum Problem {
     /// The fields can be separated in two ways.
     #[error("the separator may be a comma or a semicolon; insert a first line `sep=,` or `sep=;`")]
     Separator,
-    /// The separator was guessed, and every line suggests another reading, for this reason.
+    /// The separator was guessed, and every line suggests another reading.
     #[error(
-        "the separator is unclear, since {0}; separate keys and values with tabs, or insist with --format csv for commas and \
-         semicolons, or with --column 1,2 for spaces"
+        "the separator is unclear, since {reason}; separate keys and values with tabs, or split the lines {remedy}"
     )]
-    Guess(&'static str),
+    Guess {
+        /// What suggests the other reading.
+        reason: &'static str,
+        /// How to insist on the guess.
+        remedy: &'static str,
+    },
+    /// A field goes on after its closing quote.
+    #[error("the field goes on after its closing quote; put all of it in quotes, and double those within it")]
+    Misquoted,
+    /// A value after a tab is written as in CSV.
+    #[error("the value has quotes as in CSV; give --format csv to remove them, or --format tsv to keep them")]
+    QuotedValue,
     /// A row cannot be divided into fields.
     #[error(transparent)]
     Row(#[from] RowError),
@@ -228,6 +238,11 @@ impl LocatedProblem {
     /// Whether the input has more or other fields than a key and a value.
     pub(super) const fn is_about_columns(&self) -> bool {
         matches!(self.problem, Problem::Fields { found: 3.., expected: 2 } | Problem::NoColumn(_) | Problem::NotAPair)
+    }
+
+    /// Whether the first line has column names, apart from that of row numbers.
+    pub(super) fn is_about_row_numbers(&self) -> bool {
+        self.problem == Problem::RowNumbers
     }
 
     /// Whether the input may be valid once the rest of it has been read.

@@ -112,6 +112,29 @@ mod tests {
     }
 
     #[test]
+    fn a_key_that_may_have_lost_a_part_or_gained_quotes_is_doubted() {
+        for (content, column, kind) in [
+            (
+                "time url\n1 http://a.example/my file\n2 http://a.example/b\n3 http://a.example/c\n",
+                Some("url"),
+                KeyKind::Url,
+            ),
+            ("email\n\"ann@a.example\"\nbo@a.example\n", None, KeyKind::Text),
+            ("\"email\"\n\"1\" \"ann@a.example\"\n", Some("email"), KeyKind::Text),
+        ] {
+            let (source, columns) = (Source::File("a.txt".into()), column.map(|column| column.parse().unwrap()));
+            let file = InputFile {
+                source: &source,
+                layout: Layout::default(),
+                columns: columns.as_ref(),
+                is_for_round: false,
+            };
+            let doubted = file.keys_for_series(content.as_bytes(), Some(kind)).unwrap().doubtful_lines;
+            assert!(matches!(doubted[..], [(2, _)]), "{content}: {doubted:?}");
+        }
+    }
+
+    #[test]
     fn a_file_with_only_bad_lines_is_refused_by_its_first() {
         let error = read("a.txt", b"GET a.example 200\nGET b.example 404\n", None).unwrap_err().to_string();
         assert!(error.starts_with("a.txt: line 1: this is not one whole key"), "{error}");

@@ -8,6 +8,7 @@ use silhouette_table::{Column, Columns, Row, Separator, Table, declared_separato
 use super::{
     format::{Format, Header},
     items::Read,
+    lines::check_guess,
     problem::{LocatedProblem, Place, Problem, Warning},
     titles::title_above,
 };
@@ -79,7 +80,11 @@ pub(super) fn read_columns(
     };
     let candidates: Vec<_> = candidates.into_iter().flatten().collect();
     let table = candidates.iter().find(|table| select(table).is_ok()).unwrap_or(&candidates[0]);
-    select(table)?.read(text, table, values)
+    let read = select(table)?.read(text, table, values)?;
+    if format.is_none() && table.separator == COMMAS && table.width == 2 && values.is_some() {
+        check_guess(text, &read.pairs)?;
+    }
+    Ok(read)
 }
 
 /// Whether no row has a second field, except for a spreadsheet's empty columns.
@@ -179,6 +184,9 @@ impl<'a> Selection<'a> {
             if !row.has_width(self.width) {
                 let problem = Problem::Fields { found: row.fields.len(), expected: self.width };
                 return Err(Place::line(row.line).with(problem));
+            }
+            if row.misquoted.iter().any(|column| *column == self.key || values.and(self.value) == Some(*column)) {
+                return Err(Place::line(row.line).with(Problem::Misquoted));
             }
             let key = Some(row.field(self.key)).filter(|key| !key.is_empty());
             let key = key.ok_or_else(|| Place::field(row.line, KEY).with(Problem::EmptyKey))?;

@@ -33,6 +33,8 @@ pub(super) enum Suspicion {
 pub(super) fn suspect(pairs: &Pairs, kind: ValueType, has_bare_keys: bool) -> Option<Suspicion> {
     // Titles are not valid JSON, and an object above numbers would stand out.
     let (key, value) = pairs.iter().next().filter(|_| kind != ValueType::Json)?;
+    // pandas calls a column without a name 0.
+    let is_zero = value == b"0" || value == [0; 8];
     let (key, value) = (String::from_utf8_lossy(key).trim().to_lowercase(), text(value, kind).trim().to_lowercase());
     let warning = Warning::new(pairs.line(0), ADVICE);
     if has_bare_keys {
@@ -49,7 +51,11 @@ pub(super) fn suspect(pairs: &Pairs, kind: ValueType, has_bare_keys: bool) -> Op
     let stands_out =
         most(&|_, value| is_number(&text(value, kind))) || !has_digit(key.as_bytes()) && most(&|key, _| has_digit(key));
     let is_commented = is_comment(&key) && key.contains(char::is_alphabetic);
-    if is_commented || !is_number(&value) && (is_known || stands_out && value.contains(char::is_alphabetic)) {
+    let is_unnamed = is_zero && (is_known || COMMON_TITLES.contains(&key.as_str()));
+    if is_commented
+        || is_unnamed
+        || !is_number(&value) && (is_known || stands_out && value.contains(char::is_alphabetic))
+    {
         return Some(Suspicion::Strong(warning));
     }
     is_known.then_some(Suspicion::Weak(warning))

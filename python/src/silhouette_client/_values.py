@@ -139,7 +139,7 @@ def _numbers(values: npt.ArrayLike) -> tuple[Array, np.dtype[Any]]:
     if isinstance(values, np.ndarray) or kind not in "fO" or (kind == "f" and np.all(abs(numbers.data) < 2**53)):
         return numbers, numbers.dtype
     # To find a common type, numpy may have rounded large integers, or turned NA into NaN.
-    objects = np.asarray(values, object)
+    objects = np.asarray(values.astype(object) if hasattr(values, "astype") else values, object)
     is_na = np.reshape([type(each).__name__ == "NAType" for each in objects.flat], objects.shape)
     given = objects[~is_na].tolist()
     if all(isinstance(each, Integral) for each in given):

@@ -345,7 +345,8 @@ mod tests {
             "('ann', 3)\n",
             "'ann' 3\n",
         ] {
-            assert!(text(content).expect_err(content).contains("insist with --format csv"), "{content:?}");
+            let flag = if content.contains(',') { "--format csv" } else { "--column 1,2" };
+            assert!(text(content).expect_err(content).ends_with(flag), "{content:?}");
         }
         for content in [
             "Alder, 3\n",
@@ -391,6 +392,13 @@ mod tests {
         assert_eq!(found(""), Ok(vec![]));
     }
 
+    #[test]
+    fn a_value_with_the_quotes_of_csv_is_refused() {
+        for content in ["a\tb\nc\t\"say \"\"hi\"\"\"\n", "a\tb\nc\t\"x\ny\tz\"\n"] {
+            assert!(text(content).expect_err(content).starts_with("line 2: the value has quotes as in CSV"));
+        }
+    }
+
     proptest! {
         #![proptest_config(config(1_000))]
 
@@ -402,6 +410,7 @@ mod tests {
         ) {
             if let (Ok(exact), false, 0) =
                 (tsv::read(content.as_bytes(), Header::Unknown, Some(kind)), has_quoted_keys(&content), empty_columns(&content))
+                && refuse_quoted_values(&content).is_ok()
             {
                 prop_assert_eq!(read(&content, kind), Ok(exact.listed()));
             }

@@ -125,7 +125,8 @@ fn titles_are_suspected_and_the_advice_works() {
         (["customer", "home"], [("c1", "Paris"), ("c2", "Rome")]),
         (["Name", "City"], [("a", "Paris"), ("b", "Rome")]),
         (["email", "id"], [("a", "1"), ("b", "2")]),
-        (["node_id", "0"], [("a", "1"), ("b", "2")]),
+        (["name", "0"], [("a", "1"), ("b", "2")]),
+        (["node_id", "7"], [("a", "1"), ("b", "2")]),
     ] {
         for (name, format, separator) in [
             ("p.csv", None, ","),
@@ -139,7 +140,7 @@ fn titles_are_suspected_and_the_advice_works() {
             let read =
                 |header| publication(name, content.as_bytes(), Layout { format, header, no_header: false }, TEXT);
             let Publication { suspected_header, warnings, .. } = read(false).expect(&content);
-            assert_eq!(suspected_header.is_some(), titles[1] != "0", "{content:?}");
+            assert_eq!(suspected_header.is_some(), titles[1] != "7", "{content:?}");
             let messages: Vec<_> = suspected_header.iter().chain(&warnings).collect();
             assert!(matches!(messages[..], [message] if message.contains("line 1: this looks like column names")));
             let skipped = read(true).expect(&content);

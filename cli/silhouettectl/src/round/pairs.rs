@@ -11,6 +11,9 @@ use crate::{
     value_type::{ValueType, choose_type, type_flag},
 };
 
+/// Lines are printed in blocks that fit into a pipe, so that its reader works at the same time.
+const BLOCK_BYTES: usize = 1 << 15;
+
 /// The command's arguments.
 #[derive(Debug, Args)]
 #[command(
@@ -47,19 +50,28 @@ impl Pairs {
         if session.globals.output.is_document() {
             session.show(&entries)?;
         } else {
-            terminal::print(&json_lines(&entries))?;
+            print_lines(&entries, terminal::print)?;
         }
         Ok(Exit::Done)
     }
 }
 
-fn json_lines<'a>(entries: &Entries<'a, impl Iterator<Item = Found<'a>> + Clone>) -> String {
-    let mut lines = Vec::new();
-    for entry in entries.iter() {
-        serde_json::to_writer(&mut lines, &entry).expect("text and numbers can be written as JSON");
-        lines.push(b'\n');
+fn print_lines<'a>(
+    entries: &Entries<'a, impl Iterator<Item = Found<'a>> + Clone>,
+    mut print: impl FnMut(&str) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let (mut entries, mut block) = (entries.iter().peekable(), Vec::new());
+    while let Some(entry) = entries.next() {
+        serde_json::to_writer(&mut block, &entry).expect("text and numbers can be written as JSON");
+        block.push(b'\n');
+        if block.len() >= BLOCK_BYTES || entries.peek().is_none() {
+            let lines = printable_json(String::from_utf8(block).expect("JSON is text"));
+            print(&lines)?;
+            block = lines.into_bytes();
+            block.clear();
+        }
     }
-    printable_json(String::from_utf8(lines).expect("JSON is text"))
+    Ok(())
 }
 
 #[cfg(test)]
@@ -84,7 +96,12 @@ mod tests {
         ] {
             for key in [&b"key"[..], b"# a,b\tc\n", b"\xfe"] {
                 let entries = Entries::new([(key, Some(value))].into_iter(), kind, false);
-                let line = json_lines(&entries.expect("the value has this type"));
+                let mut line = String::new();
+                let keep = |lines: &str| {
+                    line.push_str(lines);
+                    Ok(())
+                };
+                print_lines(&entries.expect("the value has this type"), keep).expect("nothing is printed");
                 let read = file.publication(&Content::from(line.as_bytes()), kind, false).expect(&line);
                 assert_eq!(read.pairs.iter().collect::<Vec<_>>(), [(key, value)], "{line}");
             }

@@ -143,8 +143,6 @@ fn a_refusal_names_the_place_and_the_remedy_but_no_content() {
         ("a.csv", "", ",count\n0,3\n1,5\n", "add --header"),
         ("a.txt", "1,2", "secret 3,5\nother 4,5\n", "at their commas or semicolons with --format csv"),
         ("a.csv", "", "a,\"secret\" one\nb,c\n", "line 1: the field goes on after its closing quote"),
-        ("a.tsv", "", "a\tb\nc\t\"say \"\"secret\"\"\"\n", "line 2: the value has quotes as in CSV"),
-        ("a.tsv", "", "a\t\"secret\ny\tz\"\n", "line 1: the value has quotes as in CSV"),
         ("a.csv", "1,4", "secret,y,3\n", "line 1: there is no column 4"),
         ("a.csv", "1,3", "name,x,count\nsecret,y,3\n", "add --header"),
         ("a.csv", "name,count", "name,x,count\nsecret,y,1,000\n", "line 2: the number of fields is 4, but must be 3"),

@@ -59,7 +59,10 @@ impl<'a, I: Iterator<Item = Found<'a>> + Clone> Entries<'a, I> {
         let entries = Self { found, kind, is_set, edition: None, matched: &[], signature: None };
         // Any bytes can be shown as these types.
         if !matches!(kind, ValueType::Text | ValueType::Bytes) {
-            for (position, (_, value)) in (1..).zip(entries.found.clone()) {
+            // So can any eight bytes as a number, and reading them would be a cache miss for each.
+            let is_number = |value: Option<&[u8]>| kind.is_number() && value.is_some_and(|bytes| bytes.len() == 8);
+            for (position, (_, value)) in (1..).zip(entries.found.clone()).filter(|(_, (_, value))| !is_number(*value))
+            {
                 entries.show(value).map_err(|error| Failure::Value { position, error })?;
             }
         }

@@ -86,7 +86,7 @@ test("a hash of another length is invalid, but released calls keep their answer 
   const warnings: string[] = [];
   testbed.page.on("console", (message) => warnings.push(message.text()));
   context.after(() => testbed.page.removeAllListeners("console"));
-  const series = await testbed.open("breached", {});
+  const series = await testbed.open("breached");
   const keys = [hash("sha1", "123456"), hash("sha1", "unusual"), "123456", hash("sha256", "123456")];
   const { results } = await series.check(keys);
   const invalid = { verdict: "invalid", problem: "not a hash of 40 hexadecimal digits like the list's entries" };

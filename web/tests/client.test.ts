@@ -84,7 +84,7 @@ test("a lookup is padded to the expected lookups of its round, up to 64", async 
   const bytesSent = async (name: string, lookups: string): Promise<number> => {
     const id = `${name}/1`;
     await node.control(["round", "start", id, "--workers=publisher", "--max-pairs=1", "--expected-lookups", lookups]);
-    await node.control(["round", "publish", id, "--worker", "publisher", "--from", "-"], "key\tvalue\n");
+    await node.control(["round", "publish", id, "--worker", "publisher", "--from", "-", "--no-header"], "key\tvalue\n");
     await node.control(["round", "wait", id]);
     const lookup = await (await open(name)).lookUp("key");
     assert.deepEqual(lookup.value, new TextEncoder().encode("value"));

@@ -82,9 +82,9 @@ test("a released page verifies signed lists, whole and in parts, and follows a r
   await node.control(["cluster", "limits", "max_bytes_per_round=1048576"]);
   const get = await open(name, { publicKey: await node.createKey(ownKey) });
   const verdicts = (): Promise<unknown[]> => Promise.all(["https://www.good-0.example/", "bad-0.example"].map(get));
-  const publish = (prefix: string, keyFile: string): Promise<void> => {
+  const publish = (prefix: string, keyFile: string, ...flags: string[]): Promise<void> => {
     const sites = Array.from({ length: 3_500 }, (_, index) => `${prefix}-${index}.example`);
-    return node.publish(name, sites, "--keys=domain", `--sign-with=${keyFile}`);
+    return node.publish(name, sites, "--keys=domain", `--sign-with=${keyFile}`, ...flags);
   };
   await publish("good", ownKey);
   assert.deepEqual(await verdicts(), ["", null]);
@@ -94,7 +94,6 @@ test("a released page verifies signed lists, whole and in parts, and follows a r
   await node.control(["series", "rollback", name, "--yes"]);
   assert.deepEqual(await verdicts(), ["", null]);
 
-  await node.createKey(otherKey);
-  await publish("bad", otherKey);
+  await publish("bad", otherKey, `--public-key=${await node.createKey(otherKey)}`);
   assert.deepEqual(await get("bad-0.example"), { reason: "LIST_NOT_SIGNED" });
 });

@@ -13,7 +13,7 @@ const testbed: Testbed = new Testbed(async () => {
   const rows = ["evil.example,fraud", ...FILLER.map((name) => `${name},spam`)];
   await testbed.publish("sites", rows, "--column=1,2");
   const hashes = ["123456", ...FILLER.slice(0, 2_000)].map((password) => hash("sha1", password));
-  await testbed.node.publish("breached", hashes, "--keys=hex");
+  await testbed.node.publish("breached", hashes, "--keys=hex", "--sign-with=publisher.key");
 });
 const { node, proxy } = testbed;
 

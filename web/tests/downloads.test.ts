@@ -163,7 +163,9 @@ test("servers that differ in whether they allow downloads share the hint and the
     sent.push(`${url}`.split("/").pop() ?? "");
     return fetch(`${url}`.replace(node.webAddress, server.webAddress), options);
   };
-  const series = (await connect(`http://${node.webAddress}`, { fetch: balance })).series("sites", { publicKey: testbed.publicKey });
+  const series = (await connect(`http://${node.webAddress}`, { fetch: balance })).series("sites", {
+    publicKey: testbed.publicKey,
+  });
   for (server of [mirror, node, mirror]) assert.equal(await series.has(`${KEYS[0]}`), true);
   assert.equal(sent.filter((method) => method === "GetHint").length, 1);
   const found = [];

@@ -377,8 +377,9 @@ spec:
                       type: string
                     minKeys:
                       description: |-
-                        Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, or less
-                        than half as long as the list in service. If the nodes have lost that list, `status.lists[].minKeys` applies.
+                        Minimum number of keys. The Job refuses a file with fewer. Default: it refuses a file that is empty, has many
+                        bad rows, or is less than half as long as a list in service with a hundred keys or more. If the nodes have lost
+                        that list, `status.lists[].minKeys` applies.
                       format: int64
                       maximum: 1099511627776.0
                       minimum: 0.0
@@ -408,7 +409,7 @@ spec:
                     publicKey:
                       description: |-
                         The public key that readers have. Jobs refuse a signing key that does not match it, so update this field when
-                        you rotate the key. Default: Jobs accept any key, and a change causes a warning.
+                        you rotate the key. Default: Jobs accept only the key of the list in service.
                       maxLength: 256
                       type: string
                     resources:

@@ -84,7 +84,7 @@ async fn a_rebuilt_cluster_refuses_a_truncated_download_until_the_owner_insists(
     let lost = json!(fixture.namespace.api::<SilhouetteCluster>().get("demo").await?)["status"]["clusterId"].take();
     fixture.edit(&json!({ "metadata": { "annotations": { "silhouette.dev/start-again-without": lost } } })).await?;
     fixture.run_next_pod().await?;
-    fixture.until_reported("ListsFresh", "Missing", "if the source is complete, set minKeys").await?;
+    fixture.until_reported("ListsFresh", "Missing", "if the source is right, set minKeys").await?;
 
     list["minKeys"] = json!(1000);
     fixture.set_lists(&[&list]).await?;
@@ -95,7 +95,7 @@ async fn a_rebuilt_cluster_refuses_a_truncated_download_until_the_owner_insists(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_signer_is_refused_with_a_public_key_and_reported_without_one() -> Result<()> {
+async fn another_signer_is_refused_until_the_public_key_names_it() -> Result<()> {
     let (mut fixture, source) = (Fixture::for_lists().await?, Source::start("one.example\n").await?);
     let mut list = signed_list(&fixture.replace_key(&source).await?);
     fixture.set_lists(&[&list]).await?;

@@ -32,7 +32,7 @@ impl Round {
         })
     }
 
-    /// A warning if a round that is no longer open lacks the pairs of some of its workers.
+    /// A warning if the round was sealed before all of its workers had published.
     pub fn describe_early_sealing(&self) -> Option<String> {
         let is_partial = self.phase != Phase::Open && self.workers_published < self.workers_expected;
         is_partial.then(|| printable(&format!("{} was sealed early, with {}", self.id, self.describe_contributors())))

@@ -49,7 +49,7 @@ impl<'a, C, P> ListPublication<'a, C, P> {
     /// - it is hashed and empty, or over a tenth and more than three of a file's rows are bad;
     /// - one of [several sources](silhouette_lists::ListBuilder::begin_source) is empty, or has halved from a hundred entries
     ///   or more and so lost at least 5 % of the list; or
-    /// - it is not hashed, and its keys are the lines of a web page, or of a feed such as a hosts file.
+    /// - it is not hashed, and its keys are the lines of a feed such as a hosts file. A web page is refused in any case.
     pub fn min_keys(mut self, entries: u64) -> Self {
         self.options.min_keys = Some(entries);
         self

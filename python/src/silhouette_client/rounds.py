@@ -7,7 +7,7 @@ from typing import Any, Literal
 import numpy as np
 import numpy.typing as npt
 
-from ._values import DTYPES, KeyKind, TypeName, Value, stored_type
+from ._values import DTYPES, NUMBER_BYTES, KeyKind, TypeName, Value, stored_type
 
 Phase = Literal["open", "sealed", "ready", "failed", "expired", "unknown"]
 
@@ -110,7 +110,7 @@ class RoundSpec:
             if isinstance(kind, np.dtype):
                 object.__setattr__(self, "fixed_value_bytes", kind.itemsize)
             elif kind in DTYPES and self.fixed_value_bytes is None:
-                object.__setattr__(self, "fixed_value_bytes", 8)
+                object.__setattr__(self, "fixed_value_bytes", NUMBER_BYTES)
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

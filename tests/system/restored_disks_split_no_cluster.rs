@@ -25,14 +25,18 @@ fn snapshot_of(cluster: &Cluster, node: usize) -> PathBuf {
     cluster.node(node).folder().join("snapshot")
 }
 
+async fn change_leader(cluster: &Cluster) -> Result<()> {
+    let transfer = async || cluster.control().run(&["cluster", "transfer-leader"]).await?.succeeded();
+    eventually("another node leads", transfer).await
+}
+
 /// Publishes three lists, and copies another node's disk after each. The leader changes `elections` times before the last.
 async fn cluster_with_snapshots(elections: usize) -> Result<Cluster> {
     let mut cluster = Cluster::of(3, Configuration::short_times().number("rounds.shred_grace_ms", 100)).await?;
     let (series, members) = (cluster.client()?.series("daily"), live_members(&cluster).await?);
     for (node, number) in [(OLDEST, 1), (MIDDLE, 2), (NEWEST, 3)] {
         for _ in 0..if node == NEWEST { elections } else { 0 } {
-            let transfer = async || cluster.control().run(&["cluster", "transfer-leader"]).await?.succeeded();
-            eventually("another node leads", transfer).await?;
+            change_leader(&cluster).await?;
         }
         series.publish(list(number)).await?;
         // Otherwise a restored leader would erase the pairs, compact its log, and might send the newest member a snapshot.
@@ -67,6 +71,18 @@ async fn restore(cluster: &mut Cluster, [first, second, third]: [usize; 3]) -> R
     cluster.node_mut(third).start().await
 }
 
+/// Restores all disks, and starts the two older ones. Their leader then has at least the term that the newest disk knows.
+///
+/// A busy machine can cause further elections between the snapshots. With a later term, the newest disk might lead and stop
+/// the other two, which is as safe, and is left to the long test.
+async fn restore_older_disks(cluster: &mut Cluster, newest_term: u64) -> Result<()> {
+    restore_and_start_two(cluster, [OLDEST, MIDDLE]).await?;
+    while cluster.node(MIDDLE).wire()?.status().await?.term < newest_term {
+        change_leader(cluster).await?;
+    }
+    Ok(())
+}
+
 async fn is_ahead(node: &Node) -> Result<bool> {
     node.fails_check(CheckReason::AheadOfLeader).await
 }
@@ -93,7 +109,9 @@ fn encoding_files(cluster: &Cluster, node: usize) -> Result<usize> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_newest_disk_stops_if_it_starts_last_and_the_cluster_can_be_recovered_from_it() -> Result<()> {
     let mut cluster = cluster_with_snapshots(0).await?;
-    restore(&mut cluster, [OLDEST, MIDDLE, NEWEST]).await?;
+    let newest = cluster.node(NEWEST).wire()?.status().await?;
+    restore_older_disks(&mut cluster, newest.term).await?;
+    cluster.node_mut(NEWEST).start().await?;
     assert_eq!(served_lists(&cluster).await?, [Some(2), Some(2), None]);
     let files = encoding_files(&cluster, NEWEST)?;
 
@@ -126,14 +144,15 @@ async fn the_newest_disk_stops_if_it_starts_last_and_the_cluster_can_be_recovere
 #[tokio::test(flavor = "multi_thread")]
 async fn the_newest_disk_stops_even_if_an_election_lay_between_the_snapshots() -> Result<()> {
     let mut cluster = cluster_with_snapshots(1).await?;
-    let newest_index = cluster.node(NEWEST).wire()?.status().await?.last_index;
-    restore(&mut cluster, [OLDEST, MIDDLE, NEWEST]).await?;
+    let newest = cluster.node(NEWEST).wire()?.status().await?;
+    restore_older_disks(&mut cluster, newest.term).await?;
+    cluster.node_mut(NEWEST).start().await?;
     assert_eq!(served_lists(&cluster).await?, [Some(2), Some(2), None]);
 
     // An idle leader commits an entry every second while a timer runs, so it soon overtakes a member that starts late.
-    restore_and_start_two(&mut cluster, [OLDEST, MIDDLE]).await?;
+    restore_older_disks(&mut cluster, newest.term).await?;
     let client = cluster.client_of(MIDDLE)?;
-    while cluster.node(MIDDLE).wire()?.status().await?.commit_index <= newest_index {
+    while cluster.node(MIDDLE).wire()?.status().await?.commit_index <= newest.last_index {
         let id = format!("filler-{}", client.list_rounds().await?.len());
         client.start_round(id, &RoundSpec::for_workers(1).max_pairs(1)).await?;
     }

@@ -21,6 +21,6 @@ mod splitter;
 mod table;
 
 pub use columns::{Column, Columns, ColumnsError};
-pub use row::Row;
+pub use row::{MISQUOTED, Row};
 pub use splitter::{RowError, Separator, Splitter, unquoted, words};
 pub use table::{SAMPLE_ROWS, Table, declared_separator, is_comment};

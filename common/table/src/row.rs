@@ -2,6 +2,10 @@
 
 use std::borrow::Cow;
 
+/// What to tell a user about a field in [`Row::misquoted`].
+pub const MISQUOTED: &str =
+    "the field goes on after its closing quote; put all of it in quotes, and double those within it";
+
 /// The fields of a row, with the line in which it begins.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Row<'a> {

@@ -9,7 +9,7 @@
 
 use std::fmt;
 
-use silhouette_table::{Columns, Row, Separator, declared_separator, unquoted};
+use silhouette_table::{Columns, MISQUOTED, Row, Separator, declared_separator, unquoted};
 use silhouette_text::{DecodeError, MAX_LINE_BYTES, TextReader, first_line};
 
 use super::{
@@ -35,11 +35,9 @@ const ONLY_HOSTS: &str = "the selected column has only hosts, so the pages in th
 const NO_KEY: &str = "there is no key in the selected column; fill it in, or remove the row";
 const NOT_A_KEY: &str =
     "this is not one whole key of the list's kind; if the file is a table or a log, select the keys with --column";
-const UNEVEN: &str = "the row has another number of fields than the others, so its key may be cut or in another column; put fields \
+const UNEVEN: &str = "the row has more or fewer fields than the others, so its key may be cut or in another column; put fields \
                       that contain the separator in quotes";
 const LONG_ROW: &str = "a quoted field continues in the next line, and may hide other rows; keep each row on one line";
-const MISQUOTED: &str =
-    "the field goes on after its closing quote; put all of it in quotes, and double those within it";
 const UNUSUAL_ROW: &str = "this row is above the column names; move or remove it";
 const SPACE: &str =
     "the URL has a space, after which other text may begin; write spaces in URLs as %20, or give --format lines";
@@ -194,6 +192,7 @@ impl Keys<'_> {
             text.skip_line()?;
         }
         let (mut has_pages, mut has_paths_elsewhere) = (false, false);
+        let is_even = table.evenness() * 5 >= table.sample.len() * 4;
         selection.for_each_row(text, |row, kind, has_replaced| {
             let (line, key) = (row.line, row.field(selection.key));
             let bad_rows = &mut self.file.bad_rows;
@@ -205,18 +204,20 @@ impl Keys<'_> {
                 }
                 RowKind::Bad(Finding::LongLine) => bad_rows.push((line, DecodeError::LongLine { line }.into())),
                 RowKind::Bad(_) => self.reject(line, NO_KEY),
-                _ if is_shifted(&selection, row) => self.reject(line, UNEVEN),
+                _ if is_shifted(&selection, row, is_even) => self.reject(line, UNEVEN),
                 _ => {
                     if self.add(line, key, has_replaced) {
-                        has_pages |= !page_of(key.trim()).is_empty();
-                        has_paths_elsewhere |= other_fields(row, selection.key).any(may_have_path);
+                        if table.kind == KeyKind::Url && !has_pages {
+                            has_pages = !page_of(key.trim()).is_empty();
+                            has_paths_elsewhere |= other_fields(row, selection.key).any(may_have_path);
+                        }
                         self.check_row(row, selection.key);
                     }
                 }
             }
             Ok(())
         })?;
-        if table.kind == KeyKind::Url && !has_pages && has_paths_elsewhere {
+        if !has_pages && has_paths_elsewhere {
             return Err(FileError::Ambiguous(ONLY_HOSTS));
         }
         Ok(())
@@ -304,8 +305,9 @@ fn is_skipped(selection: &Selection<'_>, columns: &Columns, row: &Row<'_>, kind:
     }
 }
 
-/// Whether a separator within a field has cut the key, or moved it to another column.
-fn is_shifted(selection: &Selection<'_>, row: &Row<'_>) -> bool {
+/// Whether a separator within a field has cut the key, or moved it to another column. In an even table, most rows have
+/// the same width.
+fn is_shifted(selection: &Selection<'_>, row: &Row<'_>, is_even: bool) -> bool {
     let (table, width) = (selection.table, row.fields.len());
     if table.separator != Separator::LogBlanks {
         let exceeds_titles =
@@ -314,7 +316,6 @@ fn is_shifted(selection: &Selection<'_>, row: &Row<'_>) -> bool {
     }
     // The rows of a log vary after the key, such as in the names of browsers.
     let blanks = |row: &Row<'_>| quoted_blanks(row, selection.key);
-    let is_even = table.evenness() * 5 >= table.sample.len() * 4;
     let moved = (selection.key + width).checked_sub(table.width).filter(|_| is_even && width != table.width);
     let own = blanks(row);
     moved.is_some_and(|column| table.is_typical(row.field(column)))

@@ -68,7 +68,7 @@ fn a_row_whose_key_may_not_be_whole_is_reported_and_its_neighbours_are_read() {
         ("s%.example", "info@secret.example", "", "not one whole key"),
         ("%,https://s%.example/a", "%,", "2", "no key"),
         ("%,https://s%.example/a", "%,malware", "2", "not one whole key"),
-        ("%,https://s%.example/a", "%,https://secret.example/@52.5,13.4", "2", "another number of fields"),
+        ("%,https://s%.example/a", "%,https://secret.example/@52.5,13.4", "2", "more or fewer fields"),
         ("%,https://s%.example/a", "%,\"https://secret.example/", "2", "never closed"),
         (
             "https://s%.example/a,x",

@@ -139,7 +139,7 @@ impl Pairs {
         for (position, (_, value)) in pairs.iter_mut().enumerate() {
             let problem = || {
                 format!(
-                    "the round has values of type {}, which cannot hold that at position {position} exactly",
+                    "the value at position {position} cannot be stored exactly as {}, the round's type",
                     recorded.name()
                 )
             };

@@ -75,7 +75,7 @@ pub(crate) enum Problem {
         remedy: &'static str,
     },
     /// A field goes on after its closing quote.
-    #[error("the field goes on after its closing quote; put all of it in quotes, and double those within it")]
+    #[error("{}", silhouette_table::MISQUOTED)]
     Misquoted,
     /// A value after a tab is written as in CSV.
     #[error("the value has quotes as in CSV; give --format csv to remove them, or --format tsv to keep them")]

@@ -22,12 +22,15 @@ impl InputFile<'_> {
         content: &Content,
         value_type: Option<ValueType>,
     ) -> Result<Publication, InputError> {
-        let (source, text) = (self.source, decode(&content.bytes).unwrap_or_default());
-        if self.layout.format.is_none() && is_html(&text) {
-            return Err(InputError::Html { source_name: source.to_string() });
-        }
-        if let Some(advice) = suggest_flags(&text).filter(|_| self.layout.format.is_none()) {
-            return Err(InputError::Feed { source_name: source.to_string(), advice });
+        let source = self.source;
+        if self.layout.format.is_none() {
+            let text = decode(&content.bytes).unwrap_or_default();
+            if is_html(&text) {
+                return Err(InputError::Html { source_name: source.to_string() });
+            }
+            if let Some(advice) = suggest_flags(&text) {
+                return Err(InputError::Feed { source_name: source.to_string(), advice });
+            }
         }
         match self.publication(content, value_type.unwrap_or_default(), value_type.is_none()) {
             Ok(mut publication) => {

@@ -203,7 +203,7 @@ impl<'a> Body<'_, 'a> {
         let (first, is_spaced) = (&self.sample[0], self.table.is_spaced());
         if let Some(Row { line, .. }) = self.sample.iter().find(|row| is_spaced && row.width != first.width) {
             return Ok(Some(format!(
-                "line {line} has another number of fields than the first edge; if that is right, pass --columns 1,2 \
+                "line {line} has more or fewer fields than the first edge; if that is right, pass --columns 1,2 \
                  (columns=(1, 2) in Python)"
             )));
         }

@@ -68,9 +68,10 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
     // Nothing is deleted on either side, and the default limit has room for only four turns.
     let configuration = configuration().number("rounds.max_rounds", 20_000);
     let (mut cluster, etcd) = (Cluster::of(3, configuration).await?, Etcd::start(etcd).await?);
-    let (mut default, mut plain, mut theirs) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut default, mut bounded, mut plain, mut theirs) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for turn in 0..TURNS {
-        default.push(our_turn(&mut cluster, &format!("default-{turn}"), Workload::DefaultMode).await?);
+        default.push(turn_without_flags().await?);
+        bounded.push(our_turn(&mut cluster, &format!("bounded-{turn}"), Workload::Bounded).await?);
         theirs.push(etcd_workers::turn(&etcd, &format!("turn-{turn}")).await?);
         plain.push(our_turn(&mut cluster, &format!("plain-{turn}"), Workload::Plain).await?);
     }
@@ -80,7 +81,7 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
         ("a whole round", "ms", |turn| turn.whole_round_milliseconds),
         ("the nodes' processor time per round", "ms", |turn| turn.milliseconds_per_round),
     ];
-    for (kind, turns) in [("default rounds", &default), ("plain rounds", &plain)] {
+    for (kind, turns) in [("rounds without flags", &default), ("bounded rounds", &bounded), ("plain rounds", &plain)] {
         for (measure, unit, figure) in measures {
             let row =
                 Row::median_of(BUSY_CLUSTER, format!("{kind}: {measure}"), unit, turns.iter().map(figure).collect());
@@ -89,9 +90,17 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
         }
     }
     measure_separate_reader(report, &mut cluster).await?;
-    measure_burst(report, &cluster, 2.0 * medians(&default, |turn| turn.rounds_per_second)).await?;
+    measure_burst(report, &cluster, 2.0 * medians(&bounded, |turn| turn.rounds_per_second)).await?;
     cluster.passed();
     Ok(())
+}
+
+/// These rounds have larger tables, so each turn gets new nodes instead of filling the machine's memory.
+async fn turn_without_flags() -> Result<Turn> {
+    let mut cluster = Cluster::of(3, configuration()).await?;
+    let turn = our_turn(&mut cluster, "default", Workload::WithoutFlags).await?;
+    cluster.passed();
+    Ok(turn)
 }
 
 /// Runs rounds whose ids begin with `name`.
@@ -125,7 +134,7 @@ async fn measure_separate_reader(report: &mut Report, cluster: &mut Cluster) -> 
     let (builder, (stop, stopped)) = (cluster.client_builder(), mpsc::channel());
     let reader = thread::spawn(move || read_until(builder, round, &stopped));
     for turn in 0..TURNS {
-        our_turn(cluster, &format!("beside-a-reader-{turn}"), Workload::DefaultMode).await?;
+        our_turn(cluster, &format!("beside-a-reader-{turn}"), Workload::Bounded).await?;
     }
     drop(stop);
     let mut milliseconds = reader.join().map_err(|_| anyhow!("the reader has panicked"))??;
@@ -152,7 +161,7 @@ fn read_until(builder: ClientBuilder, round: RoundUid, stopped: &mpsc::Receiver<
 
 /// Begins rounds at a fixed rate, whether or not earlier ones are done. A round fails if any of its workers does.
 async fn measure_burst(report: &mut Report, cluster: &Cluster, rounds_per_second: f64) -> Result<()> {
-    let (workers, begun) = (Workers::of(cluster, Workload::DefaultMode)?, tokio::time::Instant::now());
+    let (workers, begun) = (Workers::of(cluster, Workload::Bounded)?, tokio::time::Instant::now());
     let round = async |number: u32| {
         tokio::time::sleep_until(begun + Duration::from_secs_f64(f64::from(number) / rounds_per_second)).await;
         workers.run(format!("burst/{number}")).await

@@ -22,7 +22,7 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path, trials: usize) -> 
     let mut cluster = cluster(3).await?;
     let client = cluster.client()?;
     // One worker more than publishes, so that the round stays open.
-    let spec = RoundSpec::for_workers(trials as u32 + 1).values_of(VALUE_BYTES);
+    let spec = RoundSpec::for_workers(trials as u32 + 1);
     let uid = client.start_round("failover", &spec).await?.uid;
     let mut milliseconds = Histogram::<u64>::new(3)?;
     let mut acknowledged = Vec::new();

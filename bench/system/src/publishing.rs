@@ -44,6 +44,7 @@ struct Work {
 pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
     let small = Work { workers: 4, pairs: 1_000, rounds: 101, until: Until::Ready, options: Options::FullHint };
     for (name, work, most) in [
+        ("a round of 4 workers with 250 pairs each, without flags", Work { options: Options::None, ..small }, 4.0),
         ("a round of 4 workers with 250 pairs each", small, 4.0),
         ("the same round, plain", Work { options: Options::Plain, ..small }, 2.5),
         (

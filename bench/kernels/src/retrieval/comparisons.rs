@@ -6,6 +6,7 @@ use anyhow::Result;
 use silhouette_pir::{
     Database, Plan,
     okvs::{RowLayout, limit_vectors},
+    padded_lookups,
 };
 
 use crate::{
@@ -31,7 +32,7 @@ pub fn measure(report: &mut Report) -> Result<()> {
     beside_retrieval_alone(report)
 }
 
-/// A library's `get` in a round without flags, which sends one query.
+/// A lookup in a round without flags. A library's `get` sends one query, whereas the command line pads its key.
 fn beside_chalamet(report: &mut Report) -> Result<()> {
     let has_room = available_bytes().is_some_and(|bytes| bytes >= CHALAMET_BYTES_PER_PAIR * MILLION.pairs());
     let peer = has_room.then(|| chalamet::measure(&MILLION.content())).transpose()?.map(|peer| {
@@ -56,6 +57,8 @@ fn beside_chalamet(report: &mut Report) -> Result<()> {
     };
     let [first, further, time] = [0, 1, 2].map(|number| peer.map(|peer| peer[number]));
     add("traffic of a first lookup", "KB", DEFAULT.first_kilobytes(1)?, first, Row::ratio_guard, 0.02)?;
+    let padded = DEFAULT.first_kilobytes(padded_lookups(1, EXPECTED_LOOKUPS))?;
+    add("traffic of a first lookup on the command line", "KB", padded, first, Row::ratio_guard, 0.1)?;
     add("traffic of a further lookup", "KB", call_kilobytes(&plan, 1), further, Row::ratio_guard, 0.02)?;
     let most = if has_vectors(512) { 0.25 } else { 0.5 };
     add("the node's time for a lookup", "ms", milliseconds(u32::MAX)?, time, Row::ratio_target, most)?;

@@ -12,8 +12,10 @@ use crate::rounds::{VALUE_BYTES, parts};
 /// A kind of round, and how its workers read it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Workload {
-    /// The client chooses between queries and a download. It downloads a round this small.
-    DefaultMode,
+    /// The round states only its workers, and the client chooses between queries and a download.
+    WithoutFlags,
+    /// The round also has a bound and values of a fixed length, as do those below. The client downloads a round this small.
+    Bounded,
     /// A plain round is downloaded in the call that waits for it, much as with etcd.
     Plain,
     /// The workers insist on private queries.
@@ -25,11 +27,12 @@ pub(crate) enum Workload {
 
 impl Workload {
     fn spec(self) -> RoundSpec {
-        let spec = RoundSpec::for_workers(WORKERS as u32).max_pairs(PAIRS);
+        let spec = RoundSpec::for_workers(WORKERS as u32);
         match self {
-            Self::DefaultMode | Self::Queries | Self::Unread => spec.values_of(VALUE_BYTES),
-            Self::Plain => spec.values_of(VALUE_BYTES).plain(),
-            Self::DefaultValues => spec,
+            Self::WithoutFlags => spec,
+            Self::Bounded | Self::Queries | Self::Unread => spec.max_pairs(PAIRS).values_of(VALUE_BYTES),
+            Self::Plain => spec.max_pairs(PAIRS).values_of(VALUE_BYTES).plain(),
+            Self::DefaultValues => spec.max_pairs(PAIRS),
         }
     }
 }
@@ -61,7 +64,9 @@ async fn work(client: Client, id: String, worker: usize, part: Pairs, workload: 
     let wait = client.wait(uid);
     if workload == Workload::Plain { wait.and_download() } else { wait }.await?;
     match workload {
-        Workload::DefaultMode | Workload::Plain => look_up(&client, uid, worker, Mode::default()).await?,
+        Workload::WithoutFlags | Workload::Bounded | Workload::Plain => {
+            look_up(&client, uid, worker, Mode::default()).await?
+        }
         Workload::Queries => look_up(&client, uid, worker, Mode::Pir).await?,
         Workload::Unread | Workload::DefaultValues => {}
     }

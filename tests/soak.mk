@@ -2,9 +2,15 @@
 #
 # For each part, tests/tools/soak.py makes soak-build-PART once. Then it makes soak-run-PART, within a time limit and with
 # SILHOUETTE_SEED, SILHOUETTE_SOAK and the variables of CI. A recipe must fail if it runs no test, as nextest does.
+#
+# A part fails if it hangs, skips a test or runs none. The summary then shows a command with SEED=N that repeats the failure. A
+# seed fixes the faults and the inputs, but not the timing of real nodes. The next soak begins with the seeds that failed, and
+# skips the parts that have passed with the same files.
 
+# These keep starting new seeds for MINUTES each.
 SOAK_REPEATED := histories durability simulators properties stress
 SOAK_ONCE := salts power interleavings year statistics sanitize kernels
+# These run only if PARTS names them, or is `all`.
 SOAK_OPTIONAL := day sizes proxies small-machine
 
 $(addprefix soak-build-,histories durability salts power interleavings year day sizes): programs test-runner system-test-tools

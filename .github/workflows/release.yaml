@@ -1,3 +1,5 @@
+# This workflow passes actionlint, but has never run on GitHub. So these steps are untested: logging in to a registry,
+# `docker buildx`, the default base image, real binaries for ARM and macOS, passing files between jobs, and drafting the release.
 name: Release
 
 on:

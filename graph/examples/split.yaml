@@ -1,5 +1,5 @@
 # Splits a graph for four workers. The ConfigMap `friends` has its edges in friends.txt, and its public vertices in people.txt.
-# "Analyse a graph" in docs/operating/kubernetes.md has the commands.
+# README.md in this folder has the commands.
 #
 # Partitions and ledgers outlive the Jobs: losing a ledger means forgetting what was published.
 apiVersion: v1

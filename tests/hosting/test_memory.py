@@ -1,4 +1,7 @@
-"""A list of a realistic size fits the page's small machine. The soak runs this with optimised programs."""
+"""A list of a realistic size fits the page's small machine. The soak runs this with optimised programs.
+
+The 768 MiB hold the node, the publishing job, nginx, systemd and two readers, without swap.
+"""
 
 import random
 import threading

@@ -18,7 +18,9 @@ const VERTICES: usize = 1000;
 /// Follows the page from a Ready cluster to the results of a graph run, and a lookup from outside.
 async fn run_the_workers(terminal: &Terminal) -> Result<()> {
     terminal.follow(&["Install the kubectl plugin", "Workers", "Run a round with a Job"]).await?;
-    terminal.follow(&["Analyse a graph", "Get the results"]).await?;
+    for block in Page::named("graph/examples/README.md")?.blocks()? {
+        terminal.run(&block.lines.join("\n")).await?;
+    }
     let mut vertices = BTreeSet::new();
     for worker in 0..4 {
         let results = terminal.read(&format!("cores-{worker}.tsv"))?;

@@ -10,7 +10,10 @@ function printable(text: string): string {
 export class SilhouetteError extends Error {
   override readonly name = "SilhouetteError";
 
-  /** Why it failed: one of the stable reasons of docs/reference/typescript.md, such as `INVALID_KEY` or `UNREACHABLE`. */
+  /**
+   * Why it failed: one of the stable reasons of docs/reference/errors.md, such as `INVALID_KEY` or `UNREACHABLE`. It is
+   * `NO_WEBASSEMBLY` if `connect` could not compile the module.
+   */
   readonly reason: string;
 
   constructor(reason: string, message: string, options?: ErrorOptions) {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, test } from "node:test";
@@ -15,6 +15,7 @@ import { startChromium } from "./chromium.js";
 
 const GUIDE = readFileSync("../docs/guides/checking-lists.md", "utf8");
 const PASSWORDS = readFileSync("../docs/guides/passwords.md", "utf8");
+const SIGN_UP = "../deploy/examples/sign-up";
 const REFERENCE = readFileSync("../docs/reference/typescript.md", "utf8");
 /** The node's address in the guide, and the place for the public key. */
 const GUIDE_URL = '"http://127.0.0.1:7604"';
@@ -164,23 +165,23 @@ test("with TLS, a reader needs a token or a grant, and is never asked for a cert
   }
 });
 
-/** The first block of code in this language under a heading of a page. */
-function example(heading: string, language: string, page = REFERENCE): string {
-  const [, code] = new RegExp(`## ${heading}\\n.*?\`\`\`${language}\\n(.*?)\`\`\``, "s").exec(page) ?? [];
+/** The first block of code in this language under a heading of the reference. */
+function example(heading: string, language: string): string {
+  const [, code] = new RegExp(`## ${heading}\\n.*?\`\`\`${language}\\n(.*?)\`\`\``, "s").exec(REFERENCE) ?? [];
   assert.ok(code, `the page has no ${language} under ${heading}`);
   return code;
 }
 
-test("the guide's sign-up form warns of a breached password, sends none of its hash, and fails open", async (context) => {
+test("the example's sign-up form warns of a breached password, sends none of its hash, and fails open", async (context) => {
   const node = new LocalNode();
   context.after(() => node.stop());
   await node.start(site.origin);
   const lines = PASSWORDS.match(/[0-9A-F]{40}:\d+/g) ?? [];
   const flags = ["--keys=hex", "--column=1", "--fingerprint-bytes=5", `--sign-with=${join(project, "blocklist.key")}`];
   await node.publish("breached", lines, ...flags);
-  const script = example("Warn in the form", "js", PASSWORDS).replace(GUIDE_URL, `"http://${node.webAddress}"`);
+  const script = readFileSync(`${SIGN_UP}/sign-up.js`, "utf8").replace(GUIDE_URL, `"http://${node.webAddress}"`);
   writeFileSync(join(project, "sign-up.js"), script.replace(/(PUBLIC_KEY = )".*?"/, `$1"${publicKey}"`));
-  writeFileSync(join(project, "index.html"), example("Warn in the form", "html", PASSWORDS));
+  copyFileSync(`${SIGN_UP}/index.html`, join(project, "index.html"));
 
   const page = await browser.newPage();
   const [calls, posted, warnings]: [Buffer[], unknown[], string[]] = [[], [], []];

@@ -12,9 +12,8 @@ use anyhow::{Context as _, Result};
 
 use crate::{
     parts::{
-        AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DEFAULTS, DETAILS, DOMAINS,
-        ETCD, GIGABYTE, INTERFACES, LARGE_LIST, MIRRORS, OKVS, PEERS, PLANNED, PUBLISHED, READERS, RECOVERY, SCAN,
-        SIZING,
+        AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DEFAULTS, DETAILS, ETCD,
+        GIGABYTE, INTERFACES, LARGE_LIST, MIRRORS, OKVS, PEERS, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
     },
     plot::{Bar, ratios},
     report::{Report, Row},
@@ -33,30 +32,30 @@ const HEADLINES: [(&str, &str, &str); 8] = [
     (
         PEERS,
         "a million pairs, default: traffic of a first lookup",
-        "traffic of a first private lookup in a million pairs",
+        "traffic of a first private lookup in a million pairs, with a library's `get`",
     ),
-    (PEERS, "a million pairs, default: traffic of a further lookup", "traffic of each further lookup"),
-    (PEERS, "a million pairs, default: the node's time for a lookup", "the node's time for a lookup"),
-    (CAPACITY, "prepare 2^20 x 64 B", "encoding alone, for a million pairs with values of 64 bytes and a full hint"),
+    (
+        PEERS,
+        "a million pairs, default: traffic of a first lookup on the command line",
+        "the same on the command line, which pads one key to six queries",
+    ),
+    (PEERS, "a million pairs, default: traffic of a further lookup", "traffic of each further `get`"),
+    (PEERS, "a million pairs, default: the node's time for a lookup", "the node's time for a `get`"),
+    (DEFAULTS, "a million pairs, from the last publication to Ready", "encoding a million pairs on three nodes"),
     (
         BUSY_CLUSTER,
-        "default rounds: throughput",
-        "peak throughput, with 32 small rounds at once that workers publish and read",
+        "rounds without flags: throughput",
+        "peak throughput of three nodes, in rounds of 1,000 pairs that ten workers publish and read",
     ),
     (
         ETCD,
-        "a round of 4 workers with 250 pairs each",
-        "a lone round of 4 workers with 250 pairs each, until it is Ready",
+        "a round of 4 workers with 250 pairs each, without flags",
+        "a lone round of 1,000 pairs from four workers, until it is Ready",
     ),
     (
         ETCD,
         "the leader is killed, until the next publication is durable",
         "failover, if the leader's process dies but its machine stays up",
-    ),
-    (
-        DOMAINS,
-        "a new client checks a URL against a million domains",
-        "traffic of a first check against a signed list of a million domains",
     ),
 ];
 
@@ -74,7 +73,7 @@ const TARGETS: [(&str, &str, &str); 12] = [
         "private queries in 1,048,576 pairs: throughput",
         "one node's throughput in a million pairs (a call has six queries)",
     ),
-    (BUSY_CLUSTER, "default rounds: throughput", "peak throughput of three nodes, in rounds of 1,000 pairs"),
+    (BUSY_CLUSTER, "bounded rounds: throughput", "peak throughput of three nodes, in rounds of 1,000 pairs"),
     (
         DETAILS,
         "memory of another Ready round of 2^20 x 8 B",
@@ -104,19 +103,14 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     };
 
     fill(&root.join(ROUNDS_PAGE), &[("tunings", tables::tunings()?)])?;
-    let mut sizing = vec![
-        ("targets", tables::targets(&TARGETS.iter().map(reworded).collect::<Result<Vec<_>>>()?)),
+    let sizing = [
         by_size("traffic", tables::TRAFFIC),
         by_size(SIZING, tables::MACHINES),
-        by_size("dollars", tables::DOLLARS),
         (CAPACITY, tables::capacities(&part(CAPACITY))?),
     ];
-    sizing.extend([CHECKS, BROWSER, DOMAINS, MIRRORS].map(alone));
-    sizing.extend([DEFAULT_LIMITS, PLANNED].map(|name| (name, tables::lists(&part(name)))));
     fill(&root.join(SIZING_PAGE), &sizing)?;
 
-    let cores = (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"]));
-    let mut comparisons = vec![by_size("downloads", tables::DOWNLOADS), alone(GIGABYTE), cores];
+    let mut comparisons = vec![alone(GIGABYTE)];
     comparisons.extend([OKVS, PEERS, DEFAULTS, ETCD, BUSY_CLUSTER].map(beside_peers));
     fill(&root.join(COMPARISONS_PAGE), &comparisons)?;
 
@@ -124,17 +118,19 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     large_lists.extend(part(DEFAULT_LIMITS).into_iter().filter(|row| row.target.is_some()));
     let mut method = vec![
         ("missed-targets", tables::missed_targets(figures.rows())),
+        ("targets", tables::targets(&TARGETS.iter().map(reworded).collect::<Result<Vec<_>>>()?)),
+        (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"])),
         ("machines", list_machines(figures.rows())),
         (LARGE_LIST, tables::figures(&large_lists)),
         beside_peers(AGENT),
         beside_peers(INTERFACES),
     ];
-    method.extend([SCAN, CROWDS, READERS, RECOVERY].map(alone));
+    method.extend([CHECKS, BROWSER, MIRRORS, SCAN, CROWDS, READERS, RECOVERY].map(alone));
     fill(&root.join(METHOD_PAGE), &method)?;
 
     let mut headlines = HEADLINES.iter().map(reworded).collect::<Result<Vec<_>>>()?;
     // The README compares with other products, and not with the last release.
-    headlines.iter_mut().filter(|row| row.part == DOMAINS).for_each(|row| row.beside = None);
+    headlines.iter_mut().filter(|row| row.part == DEFAULTS).for_each(|row| row.beside = None);
     fill(&root.join(README), &[("figures", tables::headlines(&headlines))])?;
 
     // The chart shows costs. A throughput among them would make a loss look like a win.

@@ -8,12 +8,6 @@ pub const BROWSER: &str = "browser";
 pub const SIZING: &str = "sizing";
 /// The other figures of the largest lists.
 pub const LARGE_LIST: &str = "large-list";
-/// Large lists under a cluster's default limits.
-pub const DEFAULT_LIMITS: &str = "default-limits";
-/// Lists that are too large to measure, as the planner computes them.
-pub const PLANNED: &str = "planned";
-/// The bytes of checking a URL.
-pub const DOMAINS: &str = "domains";
 /// Encoding and decoding beside another library.
 pub const OKVS: &str = "okvs";
 /// Private lookups beside other libraries. In each row, less is better.
@@ -46,14 +40,11 @@ pub const CAPACITY: &str = "capacity";
 pub const CORES: &str = "cores";
 
 /// The parts whose rows are kept in `bench/figures.json`.
-pub const PUBLISHED: [&str; 22] = [
+pub const PUBLISHED: [&str; 19] = [
     CHECKS,
     BROWSER,
     SIZING,
     LARGE_LIST,
-    DEFAULT_LIMITS,
-    PLANNED,
-    DOMAINS,
     OKVS,
     PEERS,
     DEFAULTS,
@@ -73,6 +64,12 @@ pub const PUBLISHED: [&str; 22] = [
 
 /// Rows that only show whether something has become slower or larger. The manual names those that miss a target.
 pub const DETAILS: &str = "details";
+/// Large lists under a cluster's default limits. The manual shows the rows that have a target.
+pub const DEFAULT_LIMITS: &str = "default-limits";
+/// Lists that are too large to measure, as the planner computes them.
+pub const PLANNED: &str = "planned";
+/// The bytes of checking a URL.
+pub const DOMAINS: &str = "domains";
 /// Core numbers with a party for each vertex.
 pub const PARTIES: &str = "parties";
 /// The results of `make bench PARTS=load`.

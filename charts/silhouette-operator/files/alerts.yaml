@@ -1,4 +1,5 @@
 # Alerts of docs/operating/monitoring.md, for pods that the PodMonitor discovers. The chart replaces MANUAL, or leaves the links out.
+# Rules that compare the present with earlier samples lose that history after a day without samples.
 # The order within a group matters, since some rules use the results of earlier ones.
 groups:
   - name: silhouette-clusters

@@ -1,4 +1,7 @@
 //! Observes a cluster's lists and their Jobs, and keeps the lists published.
+//!
+//! Besides the scheduled Jobs, the operator starts one when a list's entry has changed, when a Job is stuck, and when the list needs
+//! repair: it is missing, has the wrong signer, or has used half of its validity. While it retries, the schedule is suspended.
 
 mod attempts;
 mod in_service;

@@ -5,6 +5,10 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail, ensure};
 
 /// The commit of the last release. tests/tests.mk reads this line.
+///
+/// After a release, also name its commit in `docs/operating/upgrading.md`, and begin the changelog again, keeping its warnings about
+/// stored data. Add an archive to `released_data_opens_whole.rs`, replace the package of `web/tests/released.test.ts` and the list
+/// in `released-addresses.txt`, and delete the code that only the programs of the release before it needed.
 const RELEASED: &str = "8f41818d";
 
 /// The variable that names another folder than `~/.cache/silhouette/released`.

@@ -60,9 +60,8 @@ const RELEASED_ADDRESSES: &str = include_str!("released-addresses.txt");
 #[test]
 fn every_link_has_a_target() {
     let mut pages = Page::all().expect("the pages can be read");
-    let others =
-        ["CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "kind/README.md", "python/README.md"];
-    let others = others.map(str::to_owned).into_iter();
+    let readmes = ["bench", "graph/examples", "kind", "python"].map(|folder| format!("{folder}/README.md"));
+    let others = ["CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"].map(str::to_owned).into_iter().chain(readmes);
     let of_charts = ["cluster", "operator"].map(|chart| format!("charts/silhouette-{chart}/README.md"));
     pages.extend(others.chain(of_charts).map(|name| Page::read(root().join(name)).expect("it can be read")));
     let broken: Vec<String> = pages.iter().flat_map(broken_links).collect();

@@ -3,11 +3,6 @@
 
 /// Phrases in the names of rows, and what replaces them, in this order.
 const REPLACEMENTS: &[(&str, &str)] = &[
-    ("a new client checks a URL against", "first check,"),
-    ("a new client checks an address against", "first check,"),
-    ("each further check of a URL against", "further check,"),
-    ("each further check of an address against", "further check,"),
-    ("24,500,000 text keys with all defaults", "24.5 million text keys"),
     ("100,000,000 hashes with fingerprints of five bytes", "100 million hashes, default limit"),
     ("the node's processor time for a lookup", "processor time"),
     ("the node's processor time for a check", "processor time"),

@@ -56,18 +56,6 @@ pub(super) fn beside_peers(rows: &[&Row]) -> String {
     table(&["measure", "Silhouette", "compared with", "ratio"], rows.iter().map(cells))
 }
 
-/// A line for each list, from rows that are named `LIST: MEASURE`.
-pub(super) fn lists(rows: &[&Row]) -> String {
-    let cells = |row: &&Row| {
-        let list = row.name.strip_suffix(": first check")?;
-        let find = |measure: &str| rows.iter().find(|row| row.name == format!("{list}: {measure}"));
-        let (further, memory) = (find("further check")?, find("memory to serve")?);
-        let mebibytes = memory.ours.map(|megabytes| megabytes * 1e6 / f64::from(1 << 20));
-        Some(vec![shorten(list), memory.reason.clone()?, ours(row), ours(further), with_unit(mebibytes, "MiB")])
-    };
-    table(&["list", "split into", "first check", "further check", "memory to serve"], rows.iter().filter_map(cells))
-}
-
 /// A row's result and its target, if it has one. A ratio has three digits, since two could hide a narrow miss.
 fn beside_target(row: &Row) -> Option<Vec<String>> {
     let condition = &row.target.as_ref()?.condition;
@@ -110,21 +98,7 @@ pub(super) fn cases(rows: &[&Row], titles: &[&str]) -> String {
     table(titles, rows.iter().filter_map(cells))
 }
 
-/// The prices of a large cloud, in dollars.
-const PER_CORE_HOUR: f64 = 0.04;
-const PER_GIGABYTE_SENT: f64 = 0.09;
-/// The price of a host with cheap traffic.
-const PER_CHEAP_GIGABYTE_SENT: f64 = 0.01;
-/// The prices of a CDN that also bills uploads and requests.
-const CDN_PER_GIGABYTE_SENT: f64 = 0.085;
-const CDN_PER_GIGABYTE_RECEIVED: f64 = 0.02;
-const CDN_PER_MILLION_REQUESTS: f64 = 1.0;
-/// They are for the manifest, the hints and the query.
-const REQUESTS_OF_FIRST_LOOKUP: f64 = 3.0;
-/// A filter with this many bytes per key has fewer false positives than fingerprints of five bytes.
-const FILTER_BYTES_PER_KEY: f64 = 4.0;
-
-// The titles of the tables by the size of a list. Most are measures of rows, and `sizing` computes the others.
+// The titles of the tables by the size of a list. All but the first are measures of rows.
 pub(super) const TRAFFIC: &[&str] = &[
     "keys",
     "parts",
@@ -144,16 +118,6 @@ pub(super) const MACHINES: &[&str] = &[
     "publisher's peak memory",
     "publisher's disk",
 ];
-pub(super) const DOLLARS: &[&str] = &[
-    "keys",
-    "processors",
-    "further lookups, cloud",
-    "first lookups, cloud",
-    "first lookups, CDN",
-    "first lookups, cheap host",
-];
-pub(super) const DOWNLOADS: &[&str] =
-    &["keys", "download", "download is cheaper from", "filter", "filter is cheaper from"];
 
 /// A line for each size of a list, from rows that are named `N keys: MEASURE`.
 pub(super) fn sizing(rows: &[&Row], titles: &[&str]) -> String {
@@ -162,42 +126,16 @@ pub(super) fn sizing(rows: &[&Row], titles: &[&str]) -> String {
     sizes.sort_unstable();
     sizes.dedup();
     let cells = |keys: u64| {
-        let (filter_kilobytes, keys) = (FILTER_BYTES_PER_KEY * keys as f64 / 1e3, grouped(keys as f64));
+        let keys = grouped(keys as f64);
         let find = |measure: &str| rows.iter().find(|row| row.name == format!("{keys} keys: {measure}"));
-        let figure = |measure: &str| find(measure)?.ours;
-        let break_even = |kilobytes: f64| {
-            let further = (kilobytes - figure("first lookup")?) / figure("further lookup")?;
-            let lookups = further.max(0.0).ceil() + 1.0;
-            Some(if lookups > 1.0 { format!("{} lookups", rounded_count(lookups)) } else { "1 lookup".to_owned() })
-        };
-        let dollars = |dollars: f64| format!("${}", two_digits(dollars));
-        // A million times a kilobyte is a gigabyte.
-        let traffic = |measure: &str, price: f64| Some(figure(measure)? * price);
-        let through_cdn = || {
-            let down = traffic("first lookup, received", CDN_PER_GIGABYTE_SENT)?;
-            let up = traffic("first lookup, sent", CDN_PER_GIGABYTE_RECEIVED)?;
-            Some(down + up + REQUESTS_OF_FIRST_LOOKUP * CDN_PER_MILLION_REQUESTS)
-        };
         let cell = |title: &&str| match *title {
             "keys" => Some(keys.clone()),
-            "parts" => figure("parts").map(rounded_count),
-            "download is cheaper from" => break_even(figure("download")?),
-            "filter" => Some(with_unit(Some(filter_kilobytes), "KB")),
-            "filter is cheaper from" => break_even(filter_kilobytes),
-            "processors" => Some(dollars(1e6 / figure("lookups per second and core")? / 3_600.0 * PER_CORE_HOUR)),
-            "further lookups, cloud" => traffic("further lookup, received", PER_GIGABYTE_SENT).map(dollars),
-            "first lookups, cloud" => traffic("first lookup, received", PER_GIGABYTE_SENT).map(dollars),
-            "first lookups, CDN" => through_cdn().map(dollars),
-            "first lookups, cheap host" => traffic("first lookup, received", PER_CHEAP_GIGABYTE_SENT).map(dollars),
+            "parts" => find("parts")?.ours.map(grouped),
             measure => find(measure).map(|row| ours(row)),
         };
         titles.iter().map(cell).map(Option::unwrap_or_default).collect()
     };
     table(titles, sizes.into_iter().map(cells))
-}
-
-fn rounded_count(count: f64) -> String {
-    if count < 10.0 { count.to_string() } else { two_digits(count) }
 }
 
 /// Memory and bytes follow from the plan; seconds were measured.

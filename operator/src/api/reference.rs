@@ -154,7 +154,7 @@ fn type_description(field: &JSONSchemaProps) -> String {
     match field.type_.as_deref() {
         Some("integer") => format!("integer{}", range(field)),
         Some("string") if field.format.as_deref() == Some("date-time") => "timestamp".to_owned(),
-        Some("string") => format!("string{}", at_most(field.max_length, "characters")),
+        Some("string") => "string".to_owned(),
         Some("boolean") => "`true`, `false`".to_owned(),
         Some("array") => {
             let of = match &field.items {

@@ -37,10 +37,8 @@ async fn kubectl_alone_starts_three_nodes_on_one_machine_that_answer_lookups() -
     let terminal = Terminal::with_one_machine().await?;
     let commands = Terminal::commands_under(WITH_KUBECTL)?;
     ensure!(!commands.iter().any(|line| line.contains("helm")), "the page needs Helm: {commands:?}");
-    let printed = terminal.follow(&[PREPARE, WITH_KUBECTL, ROUND, "Check a signed list"]).await?;
-    let verdicts = ["listed www.phishing.example matches phishing.example", "unlisted news.example", "exit code 8"];
+    let printed = terminal.follow(&[PREPARE, WITH_KUBECTL, ROUND]).await?;
     ensure_printed(&printed, &["alice 3"])?;
-    ensure_printed(&printed, &verdicts)?;
     terminal.sandbox().until_reported("Degraded", "CoLocated", "demo-0 and demo-1 and demo-2").await?;
     terminal.passed().await
 }

@@ -19,7 +19,6 @@ const NOT_RUN: &[(&str, &str, &str)] = &[
         "kind create cluster",
         "it needs a registry; tests/kind applies the same manifests",
     ),
-    ("docs/operating/kubernetes.md", "KEY=$(kubectl exec", "it needs Kubernetes; tests/kind runs it"),
     ("docs/operating/kubernetes-changes.md", "secrets=$(kubectl get", "it needs Kubernetes; tests/kind runs it"),
     ("docs/operating/kubernetes.md", "PARTS=$(mktemp", "it needs Kubernetes; tests/kind runs it"),
     (

@@ -54,12 +54,12 @@ async fn expect_traffic(cluster: &Cluster, round: &str, (keys, flags): Lookup, f
 #[tokio::test(flavor = "multi_thread")]
 async fn a_first_lookup_takes_the_traffic_that_the_readme_gives() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
-    let mut lookups = rows("README.md", "figures")?;
-    lookups.retain(|row| row[0].starts_with("traffic of a first private lookup"));
-    let [row] = &lookups[..] else { bail!("expected one row: {lookups:?}") };
+    let figures = rows("README.md", "figures")?;
+    let [library, command_line, ..] = &figures[..] else { bail!("the first lookups are missing: {figures:?}") };
     // A million values of 8 bytes get this table without flags; see the system test `the_layout_follows_the_content`.
     publish(&cluster.control(), "default", "`--max-value-bytes 8`").await?;
-    expect_traffic(&cluster, "default", GET, &row[1]).await?;
+    expect_traffic(&cluster, "default", GET, &library[1]).await?;
+    expect_traffic(&cluster, "default", (1, &[]), &command_line[1]).await?;
     cluster.passed();
     Ok(())
 }

@@ -13,6 +13,8 @@ pub mod page;
 pub mod session;
 
 #[cfg(test)]
+mod lengths;
+#[cfg(test)]
 mod module_order;
 #[cfg(test)]
 mod tests;

@@ -111,7 +111,7 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     fill(&root.join(SIZING_PAGE), &sizing)?;
 
     let mut comparisons = vec![alone(GIGABYTE)];
-    comparisons.extend([OKVS, PEERS, DEFAULTS, ETCD, BUSY_CLUSTER].map(beside_peers));
+    comparisons.extend([OKVS, PEERS, ETCD, BUSY_CLUSTER].map(beside_peers));
     fill(&root.join(COMPARISONS_PAGE), &comparisons)?;
 
     let mut large_lists = part(LARGE_LIST);
@@ -122,6 +122,7 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
         (CORES, tables::cases(&part(CORES), &["graph", "measure", "Silhouette", "level algorithm"])),
         ("machines", list_machines(figures.rows())),
         (LARGE_LIST, tables::figures(&large_lists)),
+        beside_peers(DEFAULTS),
         beside_peers(AGENT),
         beside_peers(INTERFACES),
     ];

@@ -65,7 +65,7 @@ async fn work(client: Client, id: String, worker: usize, part: Pairs, workload: 
     if workload == Workload::Plain { wait.and_download() } else { wait }.await?;
     match workload {
         Workload::WithoutFlags | Workload::Bounded | Workload::Plain => {
-            look_up(&client, uid, worker, Mode::default()).await?
+            look_up(&client, uid, worker, Mode::default()).await?;
         }
         Workload::Queries => look_up(&client, uid, worker, Mode::Pir).await?,
         Workload::Unread | Workload::DefaultValues => {}

@@ -14,7 +14,7 @@ use crate::rounds::{VALUE_BYTES, parts};
 pub(crate) enum Workload {
     /// The round states only its workers, and the client chooses between queries and a download.
     WithoutFlags,
-    /// The round also has a bound and values of a fixed length, as do those below. The client downloads a round this small.
+    /// The round also has a bound and values of a fixed length, as do the next three. The client downloads a round this small.
     Bounded,
     /// A plain round is downloaded in the call that waits for it, much as with etcd.
     Plain,

@@ -139,7 +139,7 @@ def test_pairs_are_published_and_repeated_unchanged(
 @pytest.mark.parametrize(
     ("options", "arguments", "message"),
     [
-        ({}, {"pairs": {"a": 0.5}}, "values of type i64"),
+        ({}, {"pairs": {"a": 0.5}}, "cannot be stored exactly as i64"),
         ({"value_type": float}, {"pairs": {"a": 2**53 + 1}}, "too many digits"),
         ({"value_type": None}, {"pairs": {"a": 1}}, "add value_type"),
         ({"value_type": ROW}, {"pairs": {"a": [0.1, 0.2]}}, "astype"),

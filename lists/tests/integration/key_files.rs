@@ -82,7 +82,7 @@ fn a_row_whose_key_may_not_be_whole_is_reported_and_its_neighbours_are_read() {
             "% \"News\" 10.0.0.% https://s%.example/a",
             "% \"Real Estate\" 10.0.0.% https://secret.example/a",
             "4",
-            "another number",
+            "more or fewer fields",
         ),
     ] {
         let file = read(&table("", &[usual, usual, usual, usual, odd]), KeyKind::Url, column).expect(odd);

@@ -23,7 +23,7 @@ use workers::{Workers, Workload, look_up};
 
 use crate::{
     etcd::Etcd,
-    rounds::{configuration, median},
+    rounds::{cluster, configuration, median},
     usage::cpu_seconds,
 };
 
@@ -97,7 +97,7 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
 
 /// These rounds have larger tables, so each turn gets new nodes instead of filling the machine's memory.
 async fn turn_without_flags() -> Result<Turn> {
-    let mut cluster = Cluster::of(3, configuration()).await?;
+    let mut cluster = cluster(3).await?;
     let turn = our_turn(&mut cluster, "default", Workload::WithoutFlags).await?;
     cluster.passed();
     Ok(turn)

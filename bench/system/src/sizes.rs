@@ -150,12 +150,10 @@ impl Run {
         }
 
         let plans = parts(self.publisher.cluster.node(0).wire()?).await?;
-        let download: u64 = plans.iter().map(|(_, plan)| plan.encoding_bytes()).sum();
         let matrices: u64 = plans.iter().map(|(_, plan)| plan.matrix_bytes()).sum();
         let part_bytes = plans.iter().map(|(shape, plan)| shape.capacity * u64::from(plan.shape().row_bytes())).max();
         report.add(self.row(SIZING, "parts", "", plans.len() as f64))?;
         report.add(self.row(SIZING, "size of a part", "MiB", part_bytes.unwrap_or(0) as f64 / MEBIBYTE))?;
-        report.add(self.row(DETAILS, "download", "KB", download as f64 / 1e3))?;
         report.add(self.row(SIZING, "memory to serve", "MiB", matrices as f64 / MEBIBYTE))?;
 
         let times = checker.times(self.reference.map(|_| matrices)).await?;

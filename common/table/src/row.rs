@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-/// What to tell a user about a field in [`Row::misquoted`].
+/// The error message for a field in [`Row::misquoted`].
 pub const MISQUOTED: &str =
     "the field goes on after its closing quote; put all of it in quotes, and double those within it";
 

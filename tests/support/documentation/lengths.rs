@@ -1,6 +1,6 @@
 //! Caps the length of the manual, which otherwise grows with every change.
 //!
-//! If a page exceeds its cap, first look for a passage on which no user can act. Raise the cap only if there is none.
+//! If a page exceeds its cap, first look for a passage that users cannot act on. Raise the cap only if you find none.
 
 use std::collections::BTreeMap;
 

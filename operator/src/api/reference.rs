@@ -158,16 +158,14 @@ fn type_description(field: &JSONSchemaProps) -> String {
         Some("boolean") => "`true`, `false`".to_owned(),
         Some("array") => {
             let of = match &field.items {
-                Some(JSONSchemaPropsOrArray::Schema(items)) if items.properties.is_none() => {
-                    format!("({})", type_description(items))
-                }
+                Some(JSONSchemaPropsOrArray::Schema(items)) if items.properties.is_none() => type_description(items),
                 _ => "objects".to_owned(),
             };
             format!("list of {of}{}", at_most(field.max_items, "items"))
         }
         Some("object") => match &field.additional_properties {
             Some(JSONSchemaPropsOrBool::Schema(values)) => {
-                format!("map to ({}){}", type_description(values), at_most(field.max_properties, "entries"))
+                format!("map to {}{}", type_description(values), at_most(field.max_properties, "entries"))
             }
             _ if field.x_kubernetes_preserve_unknown_fields == Some(true) => "object (any fields)".to_owned(),
             _ => "object".to_owned(),

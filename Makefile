@@ -11,6 +11,11 @@ TEST := $(CARGO) test --locked --workspace
 # What is slow to get and the same for all clones.
 CACHE := $(HOME)/.cache/silhouette
 
+# For a user without root, tools/setup.sh unpacks clang into the cache. bindgen loads its library, and asks the program where
+# its headers are. Unlike LIBCLANG_PATH, these variables do no harm if the folder is missing, and make Cargo compile nothing again.
+export LIBRARY_PATH := $(if $(LIBRARY_PATH),$(LIBRARY_PATH):)$(CACHE)/clang/llvm/lib
+export CLANG_PATH ?= $(CACHE)/clang/clang
+
 PROGRAMS := $(shell cat deploy/programs)
 # Without the default features, which only add common/features.
 BUILD := $(CARGO) build --locked --release $(addprefix --package ,$(PROGRAMS)) --no-default-features --features silhouette-graph/cli

@@ -54,7 +54,7 @@ run_extras() {
     # Both lanes need these, and must not fetch or build them at the same time.
     each setup python-environment programs released-programs python-package web </dev/null || status=1
     made+=(python-environment programs released-programs python-package web)
-    stage extra-lint 'extra-arm extra-constant-time extra-site'
+    stage extra-lint 'extra-arm extra-constant-time extra-site extra-without-root'
     stage 'extra-year extra-browser extra-second-reader' 'extra-proxies extra-rust-examples extra-released-python extra-go'
     each extra-hosting extra-extension </dev/null || status=1
 }

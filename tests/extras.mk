@@ -2,7 +2,7 @@
 #
 # .ci/lanes.sh has the order in which they all run. docs/internals/development.md says what each one needs.
 
-EXTRAS := lint site arm constant-time rust-examples released-python go browser extension proxies second-reader year hosting
+EXTRAS := lint site arm constant-time rust-examples released-python go browser extension proxies second-reader year hosting without-root
 
 .PHONY: proxy-tools $(addprefix extra-,$(EXTRAS))
 
@@ -76,3 +76,8 @@ HOSTING_TEST = kind/engine.sh during "$(VENV)"/bin/python -m pytest --timeout 18
 
 extra-hosting: $(if $(ARCHIVE),,programs) python-environment
 	PROGRAMS="$(TARGET)/debug" $(HOSTING_TEST) tests/hosting/test_page.py --junit-xml "$(TIMES)/hosting/junit.xml" -k "$(TESTS)"
+
+extra-without-root:
+	@tools/setup.sh g++
+	$(CARGO) fetch --locked --quiet
+	tests/tools/check-without-root.sh

@@ -2,8 +2,11 @@
 # Makes sure that programs are there: setup.sh NEED..., where each is a name from the table below.
 #
 # It looks for the programs themselves, wherever they came from. On Debian and Ubuntu it installs the missing ones; on other
-# systems it names the packages.
+# systems it names the packages. Without root, it can still get libclang, which even a machine with compilers seldom has.
 set -eu
+
+# The Makefile tells bindgen about this folder.
+UNPACKED=$HOME/.cache/silhouette/clang
 
 # Each need, and its packages on Debian and Ubuntu, on Fedora, on Arch and in Homebrew. Commas join several packages, and
 # `-` stands for none. Any other name is taken as a program whose package has the same name everywhere.
@@ -37,7 +40,7 @@ has() { command -v "$1" >/dev/null; }
 has_libclang() {
     prefix=$(llvm-config --prefix 2>/dev/null || true)
     developer=$(xcode-select --print-path 2>/dev/null || true)
-    for folder in "${LIBCLANG_PATH:-}" "$prefix/lib" /usr/lib /usr/lib64 /usr/local/lib /usr/lib/*-linux-gnu \
+    for folder in "${LIBCLANG_PATH:-}" "$UNPACKED/llvm/lib" "$prefix/lib" /usr/lib /usr/lib64 /usr/local/lib /usr/lib/*-linux-gnu \
         /usr/lib/llvm*/lib "$developer/usr/lib" "$developer/Toolchains/XcodeDefault.xctoolchain/usr/lib"; do
         for library in "$folder"/libclang.so* "$folder"/libclang-[0-9]*.so* "$folder"/libclang.dylib; do
             [ ! -e "$library" ] || return 0
@@ -82,23 +85,30 @@ END
     exit 1
 }
 
+install_missing() {
+    sudo=
+    if [ "$(id -u)" != 0 ]; then
+        has sudo || return
+        # Otherwise sudo would hide the user's proxy from apt-get.
+        sudo='sudo --preserve-env=http_proxy,https_proxy,no_proxy'
+    fi
+    echo "setup: installing$(packages 2)" >&2
+    $sudo apt-get update -qq || return
+    # shellcheck disable=SC2046 # One word per package.
+    $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $(packages 2) >/dev/null
+}
+
 missing=$(unmet "$@")
 [ -n "$missing" ] || exit 0
 
 has apt-get || explain
-sudo=
-if [ "$(id -u)" != 0 ]; then
-    has sudo || explain
-    # Otherwise sudo would hide the user's proxy from apt-get.
-    sudo='sudo --preserve-env=http_proxy,https_proxy,no_proxy'
-fi
 # apt-get fails if another target is installing packages, so take turns. Any shared file can serve as the lock.
 exec 9<"$0"
 flock 9
-echo "setup: installing$(packages 2)" >&2
-$sudo apt-get update -qq || explain
-# shellcheck disable=SC2046 # One word per package.
-$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $(packages 2) >/dev/null || explain
+if ! install_missing && [ "$(unmet "$@")" = ' libclang' ]; then
+    echo "setup: unpacking clang into $UNPACKED, which needs no root" >&2
+    "$(dirname "$0")/unpack-clang.sh" "$UNPACKED" || explain
+fi
 
 missing=$(unmet "$@")
 [ -z "$missing" ] || explain

@@ -6,7 +6,7 @@
 set -eu
 
 # The Makefile tells bindgen about this folder.
-UNPACKED=$HOME/.cache/silhouette/clang
+UNPACKED=${HOME:-}/.cache/silhouette/clang
 
 # Each need, and its packages on Debian and Ubuntu, on Fedora, on Arch and in Homebrew. Commas join several packages, and
 # `-` stands for none. Any other name is taken as a program whose package has the same name everywhere.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use futures::future::try_join_all;
+use futures::{TryStreamExt as _, future::try_join_all, stream::FuturesUnordered};
 use silhouette_client::{ClientBuilder, Error, Refusal, RoundSpec};
 use silhouette_harness::{
     certificates::Certificates,
@@ -35,7 +35,9 @@ async fn burst(client: impl Fn() -> ClientBuilder, rounds: u32, spec: &RoundSpec
         let uid = client.start_and_publish(id, spec, name.clone(), [(name, "1")]).await?.round;
         client.wait(uid).await
     };
-    try_join_all((0..rounds).flat_map(|round| (0..WORKERS).map(move |worker| (round, worker))).map(work)).await?;
+    let workers = (0..rounds).flat_map(|round| (0..WORKERS).map(move |worker| (round, worker)));
+    // In any order, since the other workers of one that has failed would wait for ever, and hide its error.
+    workers.map(work).collect::<FuturesUnordered<_>>().try_collect::<Vec<_>>().await?;
     Ok(())
 }
 
@@ -60,7 +62,10 @@ async fn a_burst_passes_through_a_few_places() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_burst_of_150_rounds_without_flags_passes_through_the_memory_of_a_default_pod() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::default_pod()).await?;
-    burst(|| cluster.client_builder(), 150, &RoundSpec::for_workers(WORKERS)).await?;
+    // On a busy machine, an unoptimised node takes longer than a default attempt to answer 450 new clients.
+    let client =
+        || cluster.client_builder().timeout(2 * TIME_LIMIT).attempt_timeout(TIME_LIMIT).connect_timeout(TIME_LIMIT);
+    burst(client, 150, &RoundSpec::for_workers(WORKERS)).await?;
 
     // A round that can never fit does not wait, although another one is under way.
     cluster.client()?.start_and_publish("moving", &small(), "w0", [("key", "1")]).await?;

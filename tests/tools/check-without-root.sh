@@ -3,14 +3,14 @@
 # It needs root on Debian or Ubuntu, to imitate that machine in mounts of its own.
 set -eu
 
-if [ $# = 0 ]; then
+if [ "${1:-}" != --in-own-mounts ]; then
     scratch=$(mktemp -d)
     trap 'rmdir "$scratch"' EXIT
-    unshare --mount "$0" "$scratch"
+    unshare --mount "$0" --in-own-mounts "$scratch"
     echo "check-without-root: passed"
     exit
 fi
-scratch=$1
+scratch=$2
 
 mount -t tmpfs tmpfs "$scratch"
 mkdir "$scratch/changes" "$scratch/work"

@@ -111,17 +111,19 @@ async fn after_one_wrong_description_the_next_lookup_is_right() -> Result<()> {
     };
 
     // The list's own id, an open round, no round, and an id that no round can have.
-    let other_lists = ["daily/1", "daily/2", "daily/9", "daily/+9"].map(|id| Forgery::OtherListOnce(other, id));
-    for forgery in other_lists.into_iter().chain([Forgery::SeedOnce]) {
-        let (reader, _proxies) = behind_liar(forgery).await?;
+    let other_lists = ["daily/1", "daily/2", "daily/9", "daily/+9"].map(|id| Forgery::OtherList(other, id));
+    for forgery in other_lists.into_iter().chain([Forgery::Seed]) {
+        let (reader, proxies) = behind_liar(forgery).await?;
         ensure!(read(&reader.series("daily")).await.ok() != Some((1, 1)), "{forgery:?} had no effect");
+        proxies.stop_lying();
         ensure!(read(&reader.series("daily")).await? == (1, 1), "{forgery:?} has a lasting effect");
     }
 
     // A round that is named by its uid is usually described only once.
     for mode in [Mode::Pir, Mode::Download] {
-        let (reader, _proxies) = behind_liar(Forgery::SeedOnce).await?;
+        let (reader, proxies) = behind_liar(Forgery::Seed).await?;
         ensure!(reader.shape(uid).await? != client.shape(uid).await?, "the forgery had no effect");
+        proxies.stop_lying();
         ensure!(reader.get_many(uid, ["key-0"]).mode(mode).await?.values() == [Some(b"1".to_vec())], "{mode:?}");
     }
     cluster.passed();

@@ -7,7 +7,10 @@ use std::{
     convert::Infallible,
     future::poll_fn,
     iter,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     task::{Context, Poll},
 };
 
@@ -42,10 +45,10 @@ use tonic::{
 pub enum Forgery {
     /// Describes and serves this other round under the uid that was asked for, with digests that match.
     Description(RoundUid),
-    /// Describes this other round in its first answer, under this id, and is honest from then on.
-    OtherListOnce(RoundUid, &'static str),
-    /// Flips a bit of the seed in its first description, and is honest from then on.
-    SeedOnce,
+    /// Describes this other round under this id.
+    OtherList(RoundUid, &'static str),
+    /// Flips a bit of the seed in each description.
+    Seed,
     /// Changes a byte of each hint and encoding.
     Transfer,
     /// Sends the first half of a hint or encoding with a byte changed, and leaves the rest to another node.
@@ -81,6 +84,7 @@ pub struct Proxies {
 struct Shared {
     forgery: Forgery,
     liar: OnceLock<usize>,
+    is_honest: AtomicBool,
     received: Mutex<Vec<Received>>,
 }
 
@@ -88,7 +92,7 @@ impl Proxies {
     /// Starts a proxy on a free port for each of these client addresses.
     pub async fn start(nodes: &[String], forgery: Forgery) -> Result<Self> {
         let received = Mutex::new(vec![Received::default(); nodes.len()]);
-        let shared = Arc::new(Shared { forgery, liar: OnceLock::new(), received });
+        let shared = Arc::new(Shared { forgery, liar: OnceLock::new(), is_honest: AtomicBool::new(false), received });
         let (mut endpoints, mut servers) = (Vec::new(), JoinSet::new());
         for (index, node) in nodes.iter().enumerate() {
             let listener = TcpListener::bind((own_host(), 0)).await.context("a proxy cannot listen")?;
@@ -111,6 +115,11 @@ impl Proxies {
     /// The index of the liar, once there is one.
     pub fn liar(&self) -> Option<usize> {
         self.shared.liar.get().copied()
+    }
+
+    /// Makes the liar honest. A lie that was told only once could be overtaken by the answer to a second attempt.
+    pub fn stop_lying(&self) {
+        self.shared.is_honest.store(true, Ordering::SeqCst);
     }
 
     /// What each has received, in the order of the nodes.
@@ -173,12 +182,7 @@ type Parts<T> = BoxStream<'static, Result<T, Status>>;
 impl RetrievalProxy {
     /// Whether this proxy is the liar. It becomes the liar if there is none yet.
     fn lies(&self) -> bool {
-        *self.shared.liar.get_or_init(|| self.index) == self.index
-    }
-
-    /// Whether no lie has been told yet. If so, this proxy becomes the liar.
-    fn lies_once(&self) -> bool {
-        self.shared.liar.set(self.index).is_ok()
+        !self.shared.is_honest.load(Ordering::SeqCst) && *self.shared.liar.get_or_init(|| self.index) == self.index
     }
 
     async fn shape(&self, uid: String) -> Result<v1::Shape, Status> {
@@ -238,10 +242,10 @@ impl Retrieval for RetrievalProxy {
                     *shape = forged;
                 }
             }
-            Forgery::OtherListOnce(other, id) if self.lies_once() => {
+            Forgery::OtherList(other, id) if self.lies() => {
                 (*shape, response.round_id) = (self.shape(other.to_string()).await?, id.to_owned());
             }
-            Forgery::SeedOnce if self.lies_once() => {
+            Forgery::Seed if self.lies() => {
                 shape.hash_seed = [&[shape.hash_seed[0] ^ 1], &shape.hash_seed[1..]].concat().into();
             }
             _ => {}

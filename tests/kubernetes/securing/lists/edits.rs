@@ -53,6 +53,8 @@ async fn a_failed_edit_is_reported_and_retried_with_the_headers_of_a_late_secret
     fixture.run_next_pod().await?;
     fixture.until_reported("ListsFresh", "Outdated", "the Secret that secretName names").await?;
     ensure!(operator.metric("silhouette_operator_list_fresh", &[]).await? < 0.5, "the metric says that it is fresh");
+    // The event follows the status, so an operator that is killed in between never writes it.
+    fixture.until_event("ListFailed").await?;
 
     operator.kill()?;
     let operator = fixture.operator(&[]).await?;

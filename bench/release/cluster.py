@@ -38,7 +38,7 @@ class Cost:
         """Both together."""
         return self.nodes + self.clients
 
-    def average(self, other: "Cost") -> "Cost":
+    def average(self, other: Cost) -> Cost:
         """Returns the mean of two measurements."""
         return Cost((self.nodes + other.nodes) / 2, (self.clients + other.clients) / 2)
 
@@ -117,7 +117,7 @@ class Cluster:
                 return
         raise WorkError(f"the nodes of {self.programs} stay busy without any client")
 
-    def measure(self, work: Callable[["Cluster"], None]) -> Cost:
+    def measure(self, work: Callable[[Cluster], None]) -> Cost:
         """Returns what the work costs until the nodes are idle again."""
         before = self.read_cost()
         work(self)

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 from statistics import median
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from silhouette_client import RoundSpec, Steps, connect
@@ -43,8 +43,6 @@ MAX_GROWTH = 1.25
 
 TABLE_ROWS, ROW, TRAFFIC_STEPS, ROWS_PER_STEP = 300_000, np.dtype((np.float32, 16)), 30, 8
 MAX_TRAFFIC_MB = 16
-
-Result = TypeVar("Result")
 
 
 def check_step(found: list[int], counts: list[int], step: int) -> None:
@@ -87,7 +85,7 @@ def time_steps(endpoints: str, folder: Path, name: str, worker: str) -> float:
 
 
 @contextlib.contextmanager
-def start_workers() -> Iterator[Callable[[Callable[[str], Result]], list[Result]]]:
+def start_workers[Result]() -> Iterator[Callable[[Callable[[str], Result]], list[Result]]]:
     """Yields a function that runs some work in a process per worker. The first failure ends all of them."""
     with multiprocessing.get_context("spawn").Pool(len(WORKERS)) as pool:
         yield lambda work: list(pool.imap_unordered(work, WORKERS))

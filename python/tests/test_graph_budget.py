@@ -53,7 +53,7 @@ def test_a_cluster_needs_declared_vertices_and_a_ledger_on_disk(client: Client, 
 
 @pytest.mark.usefixtures("endpoint")
 def test_parties_agree_before_they_pay(tmp_path: Path) -> None:
-    def work(worker: str, epsilon: int) -> "pd.Series[int] | str":
+    def work(worker: str, epsilon: int) -> pd.Series[int] | str:
         with sg.connect(run="parties", worker=worker, workers=list(EDGES)) as run:
             try:
                 return run.core_numbers(party(tmp_path, worker), epsilon=epsilon).to_pandas()

@@ -97,7 +97,7 @@ def run(program: str, *arguments: str, given: str = "") -> str:
 
 
 @pytest.mark.parametrize("plain", [False, True])
-@pytest.mark.parametrize("kind", get_args(TypeName))
+@pytest.mark.parametrize("kind", get_args(TypeName.__value__))
 def test_arbitrary_pairs_pass_through_every_interface(
     client: Client, endpoint: str, kind: TypeName, plain: bool
 ) -> None:

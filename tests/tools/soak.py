@@ -48,7 +48,7 @@ def git(*arguments: str) -> str:
     """Returns the output of a Git command."""
     try:
         return subprocess.check_output(["git", *arguments], text=True).strip()
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         sys.exit("soak: results are recorded by commit, so run the soak in a Git clone")
 
 

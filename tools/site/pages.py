@@ -137,7 +137,7 @@ def python_reference(package: Path) -> str:
             match statement:
                 case ast.Assign(targets=[ast.Name("__all__")], value=value) if module == "__init__":
                     exports = ast.literal_eval(value)
-                case ast.AnnAssign(target=ast.Name(name), annotation=ast.Name("TypeAlias")):
+                case ast.TypeAlias(name=ast.Name(name)):
                     types.append((module, name))
                 case ast.ClassDef(name=name) if name.endswith("Options"):
                     types.append((module, name))

@@ -4,26 +4,29 @@
 #
 # With `--target client`, you get the image without the worker, as a base for a program in another folder.
 
-# Where the client is compiled, and where it runs. The base needs Python 3.11 or newer, and a C library at least as new as the
-# builder's.
-ARG BUILDER=rust:1.95-bookworm
-ARG BASE=python:3.13-slim-bookworm
+# Where the client is compiled, and where it runs. The base needs Python 3.15 or newer in /usr/local, and the same system as the
+# builder.
+ARG BUILDER=rust:1.100-bookworm
+ARG BASE=python:3.15-slim-bookworm
 
 # The source without the examples, so that editing the worker does not compile the client again.
 FROM ${BUILDER} AS source
 COPY . /source
 RUN rm -r /source/deploy
 
+FROM ${BASE} AS base
+
 FROM ${BUILDER} AS wheel
-COPY tools/setup.sh /
-RUN /setup.sh cc python3 && python3 -m venv /venv
+# The builder's own Python is too old.
+COPY --from=base /usr/local /usr/local
+RUN python3 -m venv /venv
 COPY --from=source /source /source
 # Cargo's profile; `dev` compiles faster, and gives a slow client.
 ARG PROFILE=release
 RUN MATURIN_PEP517_ARGS="--profile $PROFILE" /venv/bin/pip wheel --no-deps --wheel-dir /wheel /source/python && \
     rm -rf /source/target
 
-FROM ${BASE} AS client
+FROM base AS client
 COPY --from=wheel /wheel /wheel
 RUN python3 -m venv /venv && /venv/bin/pip install --no-cache-dir /wheel/*.whl
 ENV PATH=/venv/bin:$PATH

@@ -4,7 +4,7 @@ import os
 import warnings
 from collections.abc import Iterable
 from concurrent.futures import Future
-from typing import Any, Literal, TypeAlias, TypeVar, Unpack
+from typing import Any, Literal, Unpack
 
 import numpy as np
 import numpy.typing as npt
@@ -16,13 +16,11 @@ from ._values import Key, Pairs, TypeName, Value
 from .errors import SilhouetteWarning
 from .rounds import Published, Round, row_type
 
-Mode: TypeAlias = Literal["auto", "pir", "download"]
+type Mode = Literal["auto", "pir", "download"]
 """How lookups read values: by private queries, by downloading everything, or by whichever suits the number of keys."""
 
-Found: TypeAlias = Future[tuple[list[Any], TypeName | None]]
+type Found = Future[tuple[list[Any], TypeName | None]]
 """Values that were looked up, and the type that their round records."""
-
-_Result = TypeVar("_Result")
 
 
 class Connection:
@@ -40,7 +38,7 @@ class Connection:
     def __reduce__(self) -> tuple[Any, ...]:
         return _connect_again, (type(self), self._endpoints, self._options)
 
-    def _with_warnings(self, result: _Result) -> _Result:
+    def _with_warnings[ResultT](self, result: ResultT) -> ResultT:
         """Gives the warnings that a finished call has left, and returns its result."""
         for message in self._native.take_warnings():
             warnings.warn(message, SilhouetteWarning, stacklevel=3)

@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any, Protocol, TypeAlias, final
+from typing import Any, Protocol, final
 
 import numpy as np
 import numpy.typing as npt
@@ -104,11 +104,11 @@ class Draft:
 class Entries:
     def warnings(self) -> list[str]: ...
 
-_PublishedList: TypeAlias = tuple[Round, int, list[tuple[int, str | None]], str]
-_Edition: TypeAlias = tuple[str, bool, bool, HashedList | None]
-_Values: TypeAlias = tuple[list[Any], TypeName | None]
-_SeriesValues: TypeAlias = tuple[_Edition, _Values, list[bytes | None]]
-_CheckedKeys: TypeAlias = tuple[_Edition, _Values, list[bytes | None], list[str | None]]
+type _PublishedList = tuple[Round, int, list[tuple[int, str | None]], str]
+type _Edition = tuple[str, bool, bool, HashedList | None]
+type _Values = tuple[list[Any], TypeName | None]
+type _SeriesValues = tuple[_Edition, _Values, list[bytes | None]]
+type _CheckedKeys = tuple[_Edition, _Values, list[bytes | None], list[str | None]]
 
 @final
 class Baseline:
@@ -138,12 +138,12 @@ class Series:
     def rollback(self) -> Future[Round]: ...
     def delete(self) -> Future[None]: ...
 
-_Unsigned: TypeAlias = npt.NDArray[np.uint64]
-_Signed: TypeAlias = npt.NDArray[np.int64]
-_Columns: TypeAlias = tuple[str, str] | None
-_Spending: TypeAlias = tuple[Partition, Ledger, str]
-_Estimate: TypeAlias = tuple[float, float]
-_Runs: TypeAlias = list[tuple[str, dict[str, float]]]
+type _Unsigned = npt.NDArray[np.uint64]
+type _Signed = npt.NDArray[np.int64]
+type _Columns = tuple[str, str] | None
+type _Spending = tuple[Partition, Ledger, str]
+type _Estimate = tuple[float, float]
+type _Runs = list[tuple[str, dict[str, float]]]
 
 class _Saving(Protocol):
     @property

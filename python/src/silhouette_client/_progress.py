@@ -3,7 +3,6 @@
 import sys
 import warnings
 from concurrent.futures import Future, wait
-from typing import TypeVar
 
 from tqdm import TqdmWarning
 
@@ -13,7 +12,6 @@ from ._native import Progress
 with warnings.catch_warnings(action="ignore", category=TqdmWarning):
     from tqdm.auto import tqdm
 
-ResultT = TypeVar("ResultT")
 
 BAR_DELAY = 1.0
 """Seconds after which a bar appears. Most calls are faster, and a bar that flashes up is distracting."""
@@ -22,7 +20,7 @@ PAUSE = 0.1
 """Seconds between progress checks of a running call."""
 
 
-def result(future: Future[ResultT]) -> ResultT:
+def result[ResultT](future: Future[ResultT]) -> ResultT:
     """Returns what the call returns. Ctrl-C ends the call, too."""
     try:
         return future.result()
@@ -31,7 +29,7 @@ def result(future: Future[ResultT]) -> ResultT:
         raise
 
 
-def result_shown(future: Future[ResultT], progress: Progress, title: str, unit: str | None = None) -> ResultT:
+def result_shown[ResultT](future: Future[ResultT], progress: Progress, title: str, unit: str | None = None) -> ResultT:
     """Does the same, with a bar in a notebook or on a terminal if it takes long. Without a unit, it counts bytes."""
     # The rate at which workers publish does not predict when the last one will.
     form = f"{{desc}}: {{n_fmt}}/{{total_fmt}} {unit}, {{elapsed}}" if unit else None

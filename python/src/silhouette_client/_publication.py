@@ -2,7 +2,7 @@
 
 from collections.abc import Hashable, Iterable
 from numbers import Integral
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 
@@ -11,7 +11,7 @@ from ._native import encode_publication
 from ._values import Items, Key, StoredType
 from .rounds import RoundSpec, _LeftOut, row_type
 
-StepPairs: TypeAlias = Items[Hashable, Any] | Iterable[tuple[Key, Any]]
+type StepPairs = Items[Hashable, Any] | Iterable[tuple[Key, Any]]
 """Keys, each with a value or a row of numbers."""
 
 DEFAULT_LIMIT_BYTES = 1024

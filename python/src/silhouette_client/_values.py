@@ -3,34 +3,32 @@
 from collections.abc import Hashable, Iterable, Mapping
 from contextlib import suppress
 from numbers import Integral
-from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast, get_args
+from typing import Any, Literal, Protocol, TypeVar, cast, get_args
 
 import numpy as np
 import numpy.typing as npt
 
-Key: TypeAlias = str | bytes | int
+type Key = str | bytes | int
 """A key. An integer is the same key as the string of its digits."""
 
-Value: TypeAlias = bytes | str | int | float
+type Value = bytes | str | int | float
 
 ValueT = TypeVar("ValueT", bytes, str, int, float)
 ListedKeyT = TypeVar("ListedKeyT", str, bytes, int)
-KeyT = TypeVar("KeyT", covariant=True)
-ItemT = TypeVar("ItemT", covariant=True)
 
-TypeName: TypeAlias = Literal["bytes", "text", "i64", "u64", "f64", "json"]
+type TypeName = Literal["bytes", "text", "i64", "u64", "f64", "json"]
 """The names that rounds and `silhouettectl` have for types of values."""
 
-StoredType: TypeAlias = TypeName | np.dtype[Any]
+type StoredType = TypeName | np.dtype[Any]
 """A type of values: its name, or the numpy type of a row of numbers."""
 
-KeyKind: TypeAlias = Literal["domain", "host", "url", "ip", "hex", "text"]
+type KeyKind = Literal["domain", "host", "url", "ip", "hex", "text"]
 """The kind of key that a hashed list holds, which determines the spellings that match."""
 
-Array: TypeAlias = np.ma.MaskedArray[Any, np.dtype[Any]]
+type Array = np.ma.MaskedArray[Any, np.dtype[Any]]
 
 
-class Items(Protocol[KeyT, ItemT]):
+class Items[KeyT, ItemT](Protocol):
     """A dictionary, or a `pandas.Series`."""
 
     def items(self) -> Iterable[tuple[KeyT, ItemT]]:
@@ -38,7 +36,7 @@ class Items(Protocol[KeyT, ItemT]):
         ...
 
 
-Pairs: TypeAlias = Items[Hashable, Any] | Iterable[tuple[Key, Value]]
+type Pairs = Items[Hashable, Any] | Iterable[tuple[Key, Value]]
 
 TYPES: Mapping[type, TypeName] = {bytes: "bytes", str: "text", int: "i64", float: "f64"}
 
@@ -57,7 +55,7 @@ def value_type(kind: type[Value] | None) -> TypeName | None:
 
 def stored_type(kind: type[Value] | TypeName | npt.DTypeLike) -> StoredType:
     """Returns the type in which values of a type of Python or numpy are stored. It may be given by its name."""
-    if isinstance(kind, str) and kind in get_args(TypeName):
+    if isinstance(kind, str) and kind in get_args(TypeName.__value__):
         return cast(TypeName, kind)
     return TYPES[kind] if isinstance(kind, type) and kind in TYPES else number_type(np.dtype(kind))
 

@@ -15,7 +15,7 @@ from .rounds import Published, Round, RoundSpec, row_type, with_row_type
 from .series import AsyncSeries, Omitted, PublicKeys, public_keys
 
 
-def connect_async(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> "AsyncClient":
+def connect_async(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> AsyncClient:
     """Returns a client for asyncio. The arguments are the same as for `connect`. See `AsyncClient` for an example."""
     return AsyncClient(endpoints, **options)
 

@@ -16,7 +16,7 @@ from .rounds import Published, Round, RoundSpec, row_type, with_row_type
 from .series import Omitted, PublicKeys, Series, public_keys
 
 
-def connect(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> "Client":
+def connect(endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> Client:
     """Returns a client for the servers at these endpoints.
 
     One reachable node is enough, because the client discovers the others from it. Settings that you leave out come from

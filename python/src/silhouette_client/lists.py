@@ -9,19 +9,19 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from http.client import HTTPResponse, IncompleteRead
 from pathlib import Path
-from typing import IO, Any, Self, TypeAlias, TypedDict, cast
+from typing import IO, Any, Self, TypedDict, cast
 
 from . import _native, _values
 from ._values import Key, KeyKind, Value
 from .errors import InvalidArgumentError, SilhouetteWarning
 from .rounds import Round
 
-FilePath: TypeAlias = str | os.PathLike[str]
+type FilePath = str | os.PathLike[str]
 
-Entries: TypeAlias = FilePath | IO[Any] | Mapping[Any, Any] | Iterable[Key] | Iterable[tuple[Key, Value]]
+type Entries = FilePath | IO[Any] | Mapping[Any, Any] | Iterable[Key] | Iterable[tuple[Key, Value]]
 """A list file (a path or an open file), a dictionary, an iterable of keys, or `(key, value)` tuples."""
 
-Column: TypeAlias = str | int
+type Column = str | int
 """A column name, or a column number that counts from 1."""
 
 BLOCK_BYTES = 1 << 20
@@ -53,7 +53,7 @@ class Source:
     """
 
 
-Sources: TypeAlias = Entries | Source | Sequence[Source | os.PathLike[str]]
+type Sources = Entries | Source | Sequence[Source | os.PathLike[str]]
 """The entries of one source, or several sources."""
 
 

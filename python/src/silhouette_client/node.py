@@ -18,7 +18,7 @@ from .errors import SilhouetteError
 
 PROGRAM = "silhouette-server"
 
-_NODES: "weakref.WeakSet[LocalNode]" = weakref.WeakSet()
+_NODES: weakref.WeakSet[LocalNode] = weakref.WeakSet()
 
 
 class LocalNode:

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field, fields
 from datetime import datetime
-from typing import Any, ClassVar, Literal, NoReturn, TypeAlias
+from typing import Any, ClassVar, Literal, NoReturn
 
 from . import _native
 
@@ -46,7 +46,7 @@ class Invalid(_NotABoolean):
     """What is wrong, such as `not a valid host name, IP address or URL`. It never contains the key."""
 
 
-KeyResult: TypeAlias = Listed | Unlisted | Invalid
+KeyResult = Listed | Unlisted | Invalid
 """The result for one key. It cannot be used as a boolean: compare its `verdict`, or use a `match` statement."""
 
 
@@ -100,19 +100,19 @@ class SeriesValues:
         return f"SeriesValues({', '.join(f'{name}={getattr(self, name)!r}' for name in shown)})"
 
 
-def series_values(found: "_native._SeriesValues") -> SeriesValues:
+def series_values(found: _native._SeriesValues) -> SeriesValues:
     """Converts what the Rust library has looked up."""
     (round_id, possibly_old, verified, hashed), (values, _), entries = found
     matched = [None if entry is None else _as_text(entry) for entry in entries] if hashed else None
     return SeriesValues(round_id, values, possibly_old, matched, verified, hashed.signed_at if hashed else None)
 
 
-def checked_keys(found: "_native._CheckedKeys") -> CheckedKeys:
+def checked_keys(found: _native._CheckedKeys) -> CheckedKeys:
     """Converts what the Rust library has checked."""
     (round_id, possibly_old, verified, hashed), (values, _), entries, problems = found
     return CheckedKeys(
         round_id=round_id,
-        results=tuple(map(_key_result, entries, values, problems)),
+        results=tuple(map(_key_result, entries, values, problems, strict=True)),
         possibly_old=possibly_old,
         verified=verified,
         signed_at=hashed.signed_at if hashed else None,

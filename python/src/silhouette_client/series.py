@@ -9,7 +9,7 @@ import warnings
 from collections.abc import Iterable, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias, TypedDict, Unpack
+from typing import Any, TypedDict, Unpack
 
 from . import _native, _values
 from ._connection import Connection, Mode
@@ -28,7 +28,7 @@ class Omitted(enum.Enum):
     KEY = enum.auto()
 
 
-PublicKeys: TypeAlias = str | Iterable[str] | Omitted
+type PublicKeys = str | Iterable[str] | Omitted
 
 
 def public_keys(given: PublicKeys | None) -> tuple[str, ...] | None:
@@ -66,7 +66,7 @@ class ListOptions(TypedDict, total=False):
     """The result of `Series.baseline`. Publishing fails if another list has gone into service since then."""
 
 
-def _published_list(published: "_native._PublishedList") -> PublishedList:
+def _published_list(published: _native._PublishedList) -> PublishedList:
     round, entries, tallies, summary = published
     read, skipped, covered, freed = itertools.starmap(Tally, tallies)
     return PublishedList(
@@ -96,12 +96,12 @@ class _SeriesCalls:
 
     def _get_many(
         self, keys: Iterable[Key], value_type: type[Value] | None, exactly: int | None = None, mode: Mode | None = None
-    ) -> "Future[_native._SeriesValues]":
+    ) -> Future[_native._SeriesValues]:
         return self._series.get_many(keys, _values.value_type(value_type), exactly, mode)
 
     def _check(
         self, keys: Iterable[Key], value_type: type[Value] | None, exactly: int | None, mode: Mode | None
-    ) -> "Future[_native._CheckedKeys]":
+    ) -> Future[_native._CheckedKeys]:
         if isinstance(keys, str | bytes | bytearray | memoryview):
             raise TypeError("keys are passed as a list; for one key, write check([key])")
         _values.refuse_table(keys)
@@ -120,7 +120,7 @@ class _SeriesCalls:
 
     def _publish_hashed(
         self, entries: _native.Entries, key: _native.SigningKey | None, options: HashedListOptions, progress: Progress
-    ) -> "Future[_native._PublishedList]":
+    ) -> Future[_native._PublishedList]:
         # Before the upload, so that a filter which turns warnings into errors keeps the previous list in service.
         for message in entries.warnings():
             warnings.warn(message, SilhouetteWarning, stacklevel=3)
@@ -128,7 +128,7 @@ class _SeriesCalls:
         complete = {"retention": math.inf, **unset, **options}
         return self._series.publish_hashed(entries, key, complete, progress)
 
-    def _only_value(self, looked_up: "_native._SeriesValues") -> Any:
+    def _only_value(self, looked_up: _native._SeriesValues) -> Any:
         """Returns the value of a single key, and warns once of each list that is possibly old."""
         found = series_values(looked_up)
         if found.possibly_old and found.round_id not in self.client._lists_warned_of:

@@ -5,7 +5,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from decimal import Decimal
 from difflib import get_close_matches
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from silhouette_client import Client, ConnectionOptions, _native
 from silhouette_client import connect as connect_client
@@ -30,11 +30,9 @@ from .results import (
     VertexValues,
 )
 
-ResultT = TypeVar("ResultT")
-
 
 @dataclass(frozen=True)
-class Call(Generic[ResultT]):
+class Call[ResultT]:
     """A call that has started."""
 
     future: Future[Any]

@@ -4,7 +4,7 @@ import re
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence, Sized
 from collections.abc import Set as AbstractSet
 from os import PathLike
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -12,10 +12,10 @@ import numpy.typing as npt
 from silhouette_client import _native
 from silhouette_client._progress import result
 
-File: TypeAlias = str | PathLike[str]
-Columns: TypeAlias = tuple[Hashable, Hashable] | list[Hashable] | str
-Array: TypeAlias = npt.NDArray[Any]
-Declared: TypeAlias = tuple[_native.VertexList, bool] | None
+type File = str | PathLike[str]
+type Columns = tuple[Hashable, Hashable] | list[Hashable] | str
+type Array = npt.NDArray[Any]
+type Declared = tuple[_native.VertexList, bool] | None
 """The declared vertices, and whether the edges are those of the whole graph."""
 
 CORNER = 200
@@ -38,7 +38,7 @@ class Edges(NamedTuple):
         """Returns each vertex by its name; nothing if all of them are numbers."""
         return {} if all(map(are_numbers, self)) else by_name(vertex for array in self for vertex in array.tolist())
 
-    def both_ways(self) -> "Edges":
+    def both_ways(self) -> Edges:
         """Returns each edge in both directions."""
         ones, others = self.ones.tolist(), self.others.tolist()
         return with_ends([*ones, *others], [*others, *ones], self.vertices)
@@ -54,7 +54,7 @@ class Edges(NamedTuple):
         return result(_native.EdgeList.of_arrays(list(names) or None, vertices.astype("<u8").tobytes(), ends))
 
 
-Reading: TypeAlias = tuple[Edges, list[str]]
+type Reading = tuple[Edges, list[str]]
 """Edges, and the doubts about how they were read."""
 
 

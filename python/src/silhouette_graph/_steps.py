@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from numbers import Integral
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -18,7 +18,7 @@ from .errors import graph_error
 from .partition import Partition
 from .results import VertexValues
 
-Numbers: TypeAlias = npt.ArrayLike | Mapping[Any, Any] | VertexValues
+type Numbers = npt.ArrayLike | Mapping[Any, Any] | VertexValues
 """Whole numbers, with labels or in a known order."""
 
 

@@ -7,7 +7,7 @@ from typing import Any, Self, Unpack
 
 from silhouette_client import ConnectionOptions, _native
 
-from ._calls import Call, Calls, ResultT, join
+from ._calls import Call, Calls, join
 from ._input import Array
 from ._steps import Numbers
 from .epsilon import Epsilon
@@ -36,7 +36,7 @@ def connect_async(
     packed: bool = False,
     deadline: float | None = None,
     **options: Unpack[ConnectionOptions],
-) -> "AsyncRun":
+) -> AsyncRun:
     """Joins a run on a cluster, for asyncio. It has the same arguments as `connect`.
 
     >>> import asyncio
@@ -143,7 +143,7 @@ class AsyncRun:
         """Reads what all vertices have published, after waiting for all workers."""
         return await self._result(self._calls.all(graph, round))
 
-    async def _result(self, call: Call[ResultT]) -> ResultT:
+    async def _result[ResultT](self, call: Call[ResultT]) -> ResultT:
         try:
             found = await asyncio.wrap_future(call.future)
         except asyncio.CancelledError:

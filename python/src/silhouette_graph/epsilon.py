@@ -2,11 +2,11 @@
 
 from decimal import ROUND_DOWN, Decimal
 from fractions import Fraction
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 
-Epsilon: TypeAlias = str | int | float | Decimal | Fraction | np.floating[Any] | np.integer[Any]
+Epsilon = str | int | float | Decimal | Fraction | np.floating[Any] | np.integer[Any]
 """The privacy cost for each edge, counting both of its ends. Numbers are rounded down to six decimal places."""
 
 SMALLEST = Decimal("0.000001")

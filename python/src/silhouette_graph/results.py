@@ -6,13 +6,11 @@ from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
 from math import nan
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import numpy.typing as npt
-
-if TYPE_CHECKING:
-    import pandas as pd
+lazy import pandas as pd
 
 
 class Estimate(float):
@@ -29,8 +27,6 @@ class Estimate(float):
 
 
 def _by_vertex(vertices: npt.NDArray[Any], values: npt.NDArray[Any]) -> pd.Series[Any]:
-    import pandas as pd
-
     return pd.Series(values, index=pd.Index(vertices, name="vertex", tupleize_cols=False), name="value")
 
 
@@ -91,8 +87,6 @@ class Histogram:
 
     def to_pandas(self) -> pd.DataFrame:
         """Returns a `pandas.DataFrame` with a row for each bin. It needs pandas."""
-        import pandas as pd
-
         return pd.DataFrame(self.bins)
 
 
@@ -101,8 +95,6 @@ class GroupEdges(dict[tuple[Hashable, Hashable], Estimate]):
 
     def to_pandas(self) -> pd.DataFrame:
         """Returns a symmetric `pandas.DataFrame` with a row and a column for each group. It needs pandas."""
-        import pandas as pd
-
         groups = pd.Index([one for one, other in self if one == other], name="group", tupleize_cols=False)
         return pd.DataFrame([[float(self[one, other]) for other in groups] for one in groups], groups, groups)
 

@@ -7,7 +7,7 @@ from typing import Any, Self, Unpack
 from silhouette_client import ConnectionOptions, _native
 from silhouette_client._progress import result_shown
 
-from ._calls import Call, Calls, ResultT, join
+from ._calls import Call, Calls, join
 from ._input import Array
 from ._steps import Numbers
 from .epsilon import Epsilon
@@ -36,7 +36,7 @@ def connect(
     packed: bool = False,
     deadline: float | None = None,
     **options: Unpack[ConnectionOptions],
-) -> "Run":
+) -> Run:
     """Joins a run on a cluster.
 
     Args:
@@ -69,7 +69,7 @@ def connect(
     return Run(join(endpoints, run, worker, workers, queries, packed, deadline, options))
 
 
-def in_memory(run: str | None = None) -> "Run":
+def in_memory(run: str | None = None) -> Run:
     """Returns a run of one worker that has the whole graph. It needs no cluster, and charges the graph's ledger.
 
     If you omit `run`, a new name is generated. If you give an earlier run's name, the ledger repeats that run's
@@ -273,7 +273,7 @@ class Run:
         """Reads what all vertices have published, after waiting for all workers."""
         return self._result(self._calls.all(graph, round))
 
-    def _result(self, call: Call[ResultT]) -> ResultT:
+    def _result[ResultT](self, call: Call[ResultT]) -> ResultT:
         try:
             found = result_shown(call.future, self._calls.progress, self._calls.native.name, "workers")
         finally:

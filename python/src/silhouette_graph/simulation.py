@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias, cast
+from typing import Any, Literal, cast
+
+lazy import pandas as pd
 
 from silhouette_client import _native
 from silhouette_client._progress import result_shown
@@ -16,10 +18,7 @@ from .epsilon import Epsilon, exact
 from .errors import warn
 from .partition import whole_graph
 
-if TYPE_CHECKING:
-    import pandas as pd
-
-Algorithm: TypeAlias = Literal[
+Algorithm = Literal[
     "cores",
     "published-cores",
     "degrees",
@@ -37,7 +36,7 @@ Algorithm: TypeAlias = Literal[
     "edges-between-groups",
     "katz-centrality",
 ]
-_Runs: TypeAlias = list[tuple[str, dict[str, float]]]
+type _Runs = list[tuple[str, dict[str, float]]]
 
 
 @dataclass(frozen=True)
@@ -100,8 +99,6 @@ class Simulated:
 
     def to_pandas(self) -> pd.DataFrame:
         """Returns a `pandas.DataFrame` with a row for each run, and epsilon as its index. It needs pandas."""
-        import pandas as pd
-
         return pd.DataFrame(self.measures, index=pd.Index(map(float, self.epsilon), name="epsilon"))
 
 

@@ -9,7 +9,7 @@ from http import HTTPStatus
 from http.client import HTTPConnection
 from pathlib import Path
 from tempfile import NamedTemporaryFile
-from typing import Any, TypeAlias
+from typing import Any
 from urllib.parse import unquote
 
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
@@ -19,7 +19,7 @@ from google.protobuf.message_factory import GetMessages
 from .errors import CallError, RefusalError, require
 
 # The classes of messages are made at run time, so a type checker cannot know their fields.
-Message: TypeAlias = Any
+type Message = Any
 
 REPOSITORY = Path(__file__).parents[3]
 MESSAGE_FRAME, TRAILERS_FRAME = 0x00, 0x80

@@ -31,8 +31,8 @@ extension: web ## Build the extension for Chromium and Firefox, into web/build/e
 
 web-tools:
 	@tools/setup.sh npm
-	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' || { \
-		echo "setup: Node.js is too old; install version 20 or newer, see https://nodejs.org" >&2; exit 1; }
+	@node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' || { \
+		echo "setup: Node.js is too old; install version 26 or newer, see https://nodejs.org" >&2; exit 1; }
 	cd web && npm ci --prefer-offline --no-audit --no-fund --loglevel error
 
 lint-browser: web-tools

@@ -27,4 +27,14 @@ def python(provider: Provider, endpoint: str, seconds: int = 30) -> str:
 
 
 def node_js(provider: Provider, endpoint: str, seconds: int = 30) -> str:
-    return run("node", "--no-warnings", HERE / "reader.js", endpoint, SERIES, provider.public_key, LISTED, str(seconds))
+    return run(
+        "node",
+        "--no-warnings",
+        "--use-env-proxy",
+        HERE / "reader.js",
+        endpoint,
+        SERIES,
+        provider.public_key,
+        LISTED,
+        str(seconds),
+    )

@@ -60,8 +60,7 @@ export class Endpoint {
       response.body?.cancel?.().catch(() => {});
       this.#redirects = true;
     }
-    // Node.js 20 can send a body a second time only if it is a Blob.
-    return fetch(url, { ...request, body: new Blob([request.body]), cache: "no-store" });
+    return fetch(url, { ...request, cache: "no-store" });
   }
 
   noteAnswer(): void {

@@ -1,6 +1,6 @@
 module silhouette.dev/kind/helm-docs
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/norwoodj/helm-docs/cmd/helm-docs
 

@@ -1,6 +1,6 @@
 module silhouette.dev/kind/local-path-provisioner
 
-go 1.26.8
+go 1.27.0
 
 tool github.com/rancher/local-path-provisioner
 

@@ -3,7 +3,7 @@
 
 # Where the binaries are compiled, and where they run. The base needs a C library at least as new as the builder's;
 # the build checks that.
-ARG BUILDER=rust:1.95-bookworm
+ARG BUILDER=rust:1.100-bookworm
 ARG BASE=gcr.io/distroless/cc-debian13:nonroot
 
 FROM ${BASE} AS base

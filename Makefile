@@ -117,7 +117,7 @@ programs: setup ## Build the binaries quickly, with little optimisation, into ta
 setup: ## Look for compilers, and install or name the missing ones
 	@tools/setup.sh cc c++ libclang
 	@command -v $(CARGO) >/dev/null || { \
-		echo "setup: cargo is missing; install Rust 1.95 or newer, see https://rustup.rs" >&2; exit 1; }
+		echo "setup: cargo is missing; install Rust 1.100 or newer, see https://rustup.rs" >&2; exit 1; }
 
 clean: ## Delete the target directory
 	$(CARGO) clean
@@ -226,8 +226,8 @@ python-package: setup python-environment
 
 python-interpreter:
 	@tools/setup.sh python3
-	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { \
-		echo "setup: python3 is too old; install version 3.11 or newer, see https://www.python.org" >&2; exit 1; }
+	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' || { \
+		echo "setup: python3 is too old; install version 3.15 or newer, see https://www.python.org" >&2; exit 1; }
 
 python-environment: python-interpreter
 	@[ -x "$(VENV)"/bin/pip ] || python3 -m venv "$(VENV)"

@@ -34,7 +34,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/free-space
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: ./.github/actions/toolchains
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
       - uses: actions/upload-artifact@v5
@@ -50,7 +50,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: ./.github/actions/toolchains
       - uses: mamba-org/setup-micromamba@v2
       - run: make audit
 

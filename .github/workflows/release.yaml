@@ -24,10 +24,10 @@ jobs:
         include:
           - system: linux-x86_64
             runner: ubuntu-24.04
-            container: buildpack-deps:bookworm
+            container: python:3.15-bookworm
           - system: linux-aarch64
             runner: ubuntu-24.04-arm
-            container: buildpack-deps:bookworm
+            container: python:3.15-bookworm
           - system: macos-aarch64
             runner: macos-15
     runs-on: ${{ matrix.runner }}
@@ -39,12 +39,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: ./.github/actions/toolchains
         with:
           targets: wasm32-unknown-unknown
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 22
       - uses: azure/setup-helm@v4
         with:
           version: v4.2.0
@@ -70,7 +67,7 @@ jobs:
       - uses: actions/download-artifact@v6
         with:
           path: parts
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: ./.github/actions/toolchains
       - uses: azure/setup-helm@v4
         with:
           version: v4.2.0

@@ -33,9 +33,8 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/free-space
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: ./.github/actions/toolchains
         with:
-          components: clippy, rustfmt
           targets: aarch64-unknown-linux-gnu, wasm32-unknown-unknown
       - uses: Swatinem/rust-cache@v2
         with:
@@ -62,7 +61,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/free-space
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: ./.github/actions/toolchains
       - uses: Swatinem/rust-cache@v2
       - run: make demo
       - run: make test

@@ -121,7 +121,7 @@ fn any_of(addresses: &str) -> String {
 }
 
 fn after_colon(text: Option<&str>) -> String {
-    text.map(|text| format!(": {}", printable(text))).unwrap_or_default()
+    text.map_or_default(|text| format!(": {}", printable(text)))
 }
 
 fn grpc_code(code: &str) -> String {

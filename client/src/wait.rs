@@ -156,7 +156,7 @@ impl Status {
             }
             *self.latest.lock() = Some(change.round);
         }
-        let round = self.latest.lock().take().map(|round| round.id).unwrap_or_default();
+        let round = self.latest.lock().take().map_or_default(|round| round.id);
         Err(Error::RoundGone { round, request: None })
     }
 

@@ -199,7 +199,7 @@ fn free_cells_left_at_zero_are_caught() {
 fn equal_neighbouring_rows_are_caught() {
     let mut columns = Columns::new(16);
     let cells = encode_number(&full_round(), 0).cells().to_vec();
-    let doubled: Vec<u8> = cells.chunks_exact(16).flat_map(|row| [row, row].concat()).collect();
+    let doubled: Vec<u8> = cells.as_chunks::<16>().0.iter().flat_map(|row| [*row, *row].concat()).collect();
     columns.add(&doubled);
     assert!(columns.deviations_from_uniform().contains(&Deviation::SerialCorrelation));
 }

@@ -100,7 +100,7 @@ impl SilhouetteCluster {
             replace_member: self.replace_member()?,
             start_again_without: self.start_again_without()?,
             tls: (self.spec.tls.mode != TlsMode::Disabled).then_some(self.spec.tls.plaintext.unwrap_or_default()),
-            limits: self.spec.rounds.limits.as_ref().map(RoundLimits::changeable).unwrap_or_default(),
+            limits: self.spec.rounds.limits.as_ref().map_or_default(RoundLimits::changeable),
         })
     }
 

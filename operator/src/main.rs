@@ -5,6 +5,8 @@ mod command;
 use std::process::ExitCode;
 
 use clap::Parser as _;
+#[cfg(feature = "default")]
+use silhouette_features as _;
 
 use command::Arguments;
 

@@ -118,7 +118,7 @@ impl Nodes {
             channel
         };
         drop(connections);
-        let token = credentials.map(|credentials| credentials.token.clone()).unwrap_or_default();
+        let token = credentials.map_or_default(|credentials| credentials.token.clone());
         let client = ClusterClient::with_interceptor(channel, token);
         Node { nodes: self.clone(), pod: pod.clone(), client }
     }

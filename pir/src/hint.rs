@@ -117,7 +117,7 @@ impl Hint {
 
     /// Returns the words of each column of a full hint, or of each group of a small one.
     pub(crate) fn polynomials(&self) -> impl ExactSizeIterator<Item = &[u32]> {
-        self.words.chunks_exact(DIMENSION)
+        self.words.as_chunks::<DIMENSION>().0.iter().map(|words| &words[..])
     }
 
     /// Whether the hint has the dimensions of this plan.

@@ -15,7 +15,7 @@ import maturin
 C_COMPILER = os.environ.get("CC", "").strip().partition(" ")[0] or "cc"
 
 PROGRAMS = {
-    "cargo": "Rust 1.95 or newer; see https://rustup.rs",
+    "cargo": "Rust 1.100 or newer; see https://rustup.rs",
     C_COMPILER: "a C compiler; gcc or clang, which on macOS comes with xcode-select --install",
 }
 

@@ -173,7 +173,7 @@ impl CallLayer {
 }
 
 fn connection<B>(request: &Request<B>) -> (Protection, Option<SocketAddr>) {
-    request.extensions().get::<CallerInfo>().map(|info| (info.protection.clone(), info.address)).unwrap_or_default()
+    request.extensions().get::<CallerInfo>().map_or_default(|info| (info.protection.clone(), info.address))
 }
 
 impl<S> Layer<S> for CallLayer {

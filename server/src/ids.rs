@@ -120,19 +120,27 @@ macro_rules! bytes_id {
 
 bytes_id!(
     /// Identifies a round uniquely, even among deleted ones. Drawn at random by the leader that creates the round.
-    RoundUid, 16, "round uid"
+    RoundUid,
+    16,
+    "round uid"
 );
 bytes_id!(
     /// Identifies one attempt to publish. Drawn at random by the publisher.
-    UploadId, 16, "upload id"
+    UploadId,
+    16,
+    "upload id"
 );
 bytes_id!(
     /// Identifies a data directory. Drawn at random when the directory is first used.
-    InstanceId, 16, "instance id"
+    InstanceId,
+    16,
+    "instance id"
 );
 bytes_id!(
     /// Matches a log entry to the call that waits for it. Drawn at random for each proposal.
-    ProposalId, 16, "proposal id"
+    ProposalId,
+    16,
+    "proposal id"
 );
 bytes_id!(Digest, 32, "digest");
 
@@ -209,8 +217,7 @@ text_id!(
     "cluster id",
     "must be 1 to 64 lower-case letters, digits or '-'",
     |text| {
-        (1..=64).contains(&text.len())
-            && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
+        (1..=64).contains(&text.len()) && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
     }
 );
 

@@ -155,7 +155,7 @@ impl CallLimits {
             permits.place = Some(self.concurrency(Class::of(path)).take()?);
         } else if path == DOWNLOAD_METHOD {
             let share = self.anonymous_downloads.take(address_of(request), 1)?;
-            let stalled = request.extensions().get::<CallerInfo>().map(|info| info.stalled.clone()).unwrap_or_default();
+            let stalled = request.extensions().get::<CallerInfo>().map_or_default(|info| info.stalled.clone());
             permits.download = Some(AnonymousDownload::begin(share, self.send_timeout, stalled));
         } else {
             permits.shared_place = Some(self.anonymous.take(address_of(request), 1)?);

@@ -11,6 +11,8 @@ use std::{
 };
 
 use clap::Parser as _;
+#[cfg(feature = "default")]
+use silhouette_features as _;
 use silhouette_server::{
     config::{Arguments, EffectiveConfiguration, Settings, advice_for_silhouette_db, reference},
     daemon::{self, NodeError},

@@ -147,7 +147,7 @@ impl Readiness {
                 observation.membership.sentence().to_owned()
             }),
             Check::new(CheckName::Disk, observation.disk_fault.is_none(), || {
-                observation.disk_fault.as_ref().map(Fault::to_string).unwrap_or_default()
+                observation.disk_fault.as_ref().map_or_default(Fault::to_string)
             })
             .with_reason(observation.disk_fault.as_ref().map(Fault::reason)),
             Check::new(CheckName::Fenced, observation.fence.is_none(), || {
@@ -190,7 +190,7 @@ impl Readiness {
         let missing = self.rounds.missing(now, &observation.rounds, self.caught_up, self.settings.new_round_grace);
         Check::new(CheckName::RoundsHeld, missing.is_empty(), || {
             // Without their names: probes need no credentials, and a team may not see the rounds of another.
-            let cause = observation.load_obstacle.as_ref().map(|cause| format!(": {cause}")).unwrap_or_default();
+            let cause = observation.load_obstacle.as_ref().map_or_default(|cause| format!(": {cause}"));
             format!("does not have the encodings of {} of {} rounds{cause}", missing.len(), observation.rounds.len())
         })
         .with_reason(observation.load_obstacle.as_ref().map(|_| CheckReason::FilesUnreadable))

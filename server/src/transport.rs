@@ -294,7 +294,7 @@ impl Shared {
             from_address: self.advertised.clone(),
             disk_nearly_full: false,
             from_instance: Bytes::copy_from_slice(&self.instance.0),
-            to_instance: instance.map(|instance| Bytes::copy_from_slice(&instance.0)).unwrap_or_default(),
+            to_instance: instance.map_or_default(|instance| Bytes::copy_from_slice(&instance.0)),
         };
         let _runtime = self.runtime.enter();
         match Peer::new(address, instance, header, &self.settings, &self.observer) {

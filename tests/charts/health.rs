@@ -22,7 +22,7 @@ fn health_of(status: &Value) -> Result<(String, String)> {
     let lua = Lua::new();
     let resource = json!({"metadata": {"name": "demo", "generation": 2}, "status": status});
     // Argo CD leaves null fields out.
-    let options = mlua::SerializeOptions::new().serialize_none_to_null(false).serialize_unit_to_null(false);
+    let options = mlua::serde::SerializeOptions::new().serialize_none_to_null(false).serialize_unit_to_null(false);
     let resource = lua.to_value_with(&resource, options).map_err(|error| anyhow::anyhow!("{error}"))?;
     let run = || -> mlua::Result<(String, String)> {
         lua.globals().set("obj", resource)?;

@@ -133,9 +133,9 @@ async fn query(wire: &Wire, run: &mut Run, uid: &str, random: &mut fastrand::Rng
     let mut query = random_bytes(random, bytes);
     // The last byte may have bits that no word needs.
     *query.last_mut().context("a query has bytes")? = 0;
-    run.secrets.extend(query.chunks_exact(QUERY_WINDOW).map(<[u8]>::to_vec));
+    run.secrets.extend(query.as_chunks::<QUERY_WINDOW>().0.iter().map(Vec::from));
     let answer = wire.retrieval.clone().query(asked(query.clone())).await?.into_inner().answer;
-    run.secrets.extend(answer.chunks_exact(QUERY_WINDOW).map(<[u8]>::to_vec));
+    run.secrets.extend(answer.as_chunks::<QUERY_WINDOW>().0.iter().map(Vec::from));
     query.pop();
     run.record_refusal("a short query", wire.retrieval.clone().query(asked(query)).await, false)
 }

@@ -169,7 +169,7 @@ async fn measure_burst(report: &mut Report, cluster: &Cluster, rounds_per_second
     let outcomes = join_all((0..(rounds_per_second * BURST_SECONDS) as u32).map(round)).await;
     let seconds = begun.elapsed().as_secs_f64();
     let failures: Vec<_> = outcomes.iter().filter_map(|outcome| outcome.as_ref().err()).collect();
-    let first = failures.first().map(|error| format!("; the first failure: {error:#}")).unwrap_or_default();
+    let first = failures.first().map_or_default(|error| format!("; the first failure: {error:#}"));
     let failed = Row::new(BUSY_CLUSTER, "a burst: rounds that fail or stay half filled", "", failures.len() as f64);
     report.add(failed.noting(&format!("of {} rounds{first}", outcomes.len())).guard(Bound::AtMost(0.0)))?;
     report.add(Row::new(BUSY_CLUSTER, "a burst: time until all rounds are done", "s", seconds))

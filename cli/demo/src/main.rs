@@ -26,6 +26,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Parser;
+use silhouette_features as _;
 use silhouette_graph::EdgeList;
 use silhouette_harness::{cluster::Cluster, configuration::Configuration};
 use silhouette_text::SizeLimit;
@@ -159,7 +160,7 @@ fn read(path: &Path) -> Result<Graph> {
 
 /// The file's name, reduced to what a round's id allows.
 fn graph_name(path: &Path) -> String {
-    let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
+    let stem = path.file_stem().map_or_default(|stem| stem.to_string_lossy().into_owned());
     let allowed = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
     let name: String = stem.chars().filter(|&character| allowed(character)).take(64).collect();
     if name.is_empty() { "graph".to_owned() } else { name }

@@ -142,7 +142,7 @@ mod tests {
             if command.has_subcommands() {
                 rows(command, &path, table);
             } else {
-                let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+                let about = command.get_about().map_or_default(ToString::to_string);
                 table.push(format!("| `{}` | {about} |\n", path.trim()));
             }
         }
@@ -242,7 +242,7 @@ mod tests {
     #[test]
     fn every_command_has_an_example() {
         fn check(command: &clap::Command) {
-            let before = command.get_before_help().map(ToString::to_string).unwrap_or_default();
+            let before = command.get_before_help().map_or_default(ToString::to_string);
             assert!(before.starts_with("Examples:\n  silhouettectl"), "{}", command.get_name());
             command.get_subcommands().for_each(check);
         }

@@ -187,7 +187,7 @@ impl Failure {
         match self {
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => None,
             Self::Call(error) => {
-                let advice = advice(error).map(|advice| format!("; {advice}")).unwrap_or_default();
+                let advice = advice(error).map_or_default(|advice| format!("; {advice}"));
                 Some(format!("{error}{advice} [{}]", error.reason()))
             }
             _ => Some(self.to_string()),

@@ -130,7 +130,7 @@ fn page(command: &Command, man: &Man) -> io::Result<Vec<u8>> {
     man.render_name_section(&mut page)?;
     man.render_synopsis_section(&mut page)?;
     man.render_description_section(&mut page)?;
-    let examples = command.get_before_help().map(ToString::to_string).unwrap_or_default();
+    let examples = command.get_before_help().map_or_default(ToString::to_string);
     section("EXAMPLES", examples.strip_prefix(EXAMPLES).unwrap_or(&examples), &mut page)?;
     man.render_options_section(&mut page)?;
     if command.get_subcommands().any(|command| !command.is_hide_set()) {

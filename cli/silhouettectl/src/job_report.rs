@@ -19,7 +19,7 @@ const OMISSION: &str = "warning: earlier warnings are only in the log\n";
 
 /// Writes the report, and returns the exit code of a job with this outcome.
 pub(crate) fn finish(path: &Path, terminal: Terminal, outcome: &Result<Exit, Failure>) -> Exit {
-    let ending = outcome.as_ref().err().map(describe).unwrap_or_default();
+    let ending = outcome.as_ref().err().map_or_default(describe);
     // The exit code must still say whether the list was published.
     if let Err(cause) = fs::write(path, render(&printed_warnings(), ending)) {
         terminal.warn(&[format!("cannot write the job report {}: {cause}", path.display())]);

@@ -31,6 +31,8 @@ use std::process::ExitCode;
 use arguments::{Arguments, Command};
 use failure::{Exit, Failure};
 use session::Session;
+#[cfg(feature = "default")]
+use silhouette_features as _;
 use tokio::{runtime::Runtime, signal::ctrl_c};
 
 /// The log filter of `--debug`: the client library's own steps, without the frames of every connection.

@@ -113,7 +113,7 @@ impl Recovery {
     }
 
     async fn request(&self) -> Result<(), Error> {
-        let cluster_id = self.identity.cluster.as_ref().map(ClusterId::to_string).unwrap_or_default();
+        let cluster_id = self.identity.cluster.as_ref().map_or_default(ClusterId::to_string);
         let request = RecoverRequest { cluster_id, instance_id: self.identity.instance.clone() };
         let ask = |connection| {
             let request = request.clone();

@@ -61,7 +61,7 @@ impl Electorate {
         let response = network
             .call(listing, |connection| async move { cluster(connection).list_members(ListMembersRequest {}).await })
             .await?;
-        let members = response.configuration.map(|configuration| configuration.members).unwrap_or_default();
+        let members = response.configuration.map_or_default(|configuration| configuration.members);
         let voters = members.iter().filter(|member| member.state() == MemberState::Voter);
         let voters = voters.map(|voter| voter.addresses.clone().unwrap_or_default().client.parse());
         Ok(Self { voters: voters.collect::<Result<_, _>>()? })

@@ -80,7 +80,7 @@ async fn ask_all(
                 if refusal.try_again() == TryAgain::Never {
                     return Err(Error::Refused(refusal));
                 }
-                withdrawn = Some(refusal).filter(|_| matches!(request.round, Some(Round::RoundId(_))));
+                withdrawn = matches!(request.round, Some(Round::RoundId(_))).then_some(refusal);
             }
             Err(_) => {}
         }

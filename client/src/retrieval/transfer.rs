@@ -154,6 +154,7 @@ enum Interruption {
 
 /// Receives all bytes of an object, and returns them with the node that sent the first. If a stream breaks, the
 /// transfer resumes at the same position, if necessary at another node.
+#[expect(clippy::result_large_err, reason = "it returns once per transfer")]
 async fn receive<P: Part, A>(
     attempts: &mut RetryingCall,
     object: Object,

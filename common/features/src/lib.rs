@@ -4,3 +4,5 @@
 //! everything above it, for each new set. Our binaries depend on this crate, so that `make demo`, `make test` and
 //! `cargo test -p CRATE` all ask for the same. Releases leave it out, with `--no-default-features`. Libraries depend on it
 //! only for their tests.
+//!
+//! A binary imports it as `_`, or Cargo would report the dependency as unused.

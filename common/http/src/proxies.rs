@@ -42,7 +42,7 @@ impl Proxies {
         Self {
             http: proxy("HTTP_PROXY"),
             https: proxy("HTTPS_PROXY"),
-            needs_proxy: Matcher::builder().all("http://any").no(hosts.join(",")).build(),
+            needs_proxy: Matcher::builder().all("http://any").no(hosts.join(",")).build_lossy(),
         }
     }
 
@@ -71,7 +71,8 @@ fn parse(name: &str, value: &str) -> Result<Intercept, ProxyError> {
     let value = value.replacen("socks://", "socks5://", 1).replace('\\', "%5C");
     let url = Url::parse(&if value.contains("://") { value } else { format!("http://{value}") }).ok();
     let url = url.filter(|url| matches!(url.path(), "" | "/") && url.query().or(url.fragment()).is_none());
-    let intercept = |url: Url| Matcher::builder().all(url.as_str()).build().intercept(&Uri::from_static("https://a"));
+    let intercept =
+        |url: Url| Matcher::builder().all(url.as_str()).build_strict().ok()?.intercept(&Uri::from_static("https://a"));
     url.and_then(intercept).ok_or_else(|| ProxyError(name.to_owned()))
 }
 

@@ -115,7 +115,7 @@ impl Authorities {
         let mut store = RootCertStore::empty();
         store.add_parsable_certificates(found.certs.into_iter().chain(authorities_beside_ssl_cert_file()));
         let all = Roots::of(store).map_err(|_| {
-            let cause = found.errors.first().map(|error| format!(": {error}")).unwrap_or_default();
+            let cause = found.errors.first().map_or_default(|error| format!(": {error}"));
             TlsError::Refused(format!("this system has no CA certificates{cause}"))
         })?;
         Ok(Self { all, each: Vec::new(), revoked: Revocations::default() })

@@ -97,7 +97,7 @@ impl Connector {
     ) -> Result<Stream<S>, TlsError> {
         let Self { settings, check, dialer } = self;
         let dialing = settings()?;
-        let address = uri.authority().map(ToString::to_string).unwrap_or_default();
+        let address = uri.authority().map_or_default(ToString::to_string);
         let name = dialing.server_name.clone().map_or_else(|| host_name(&uri), Ok)?;
         let stream = wrap(open(&dialer, &address).await?);
         let secured = TlsConnector::from(Arc::clone(&dialing.config)).connect(name, buffered(stream)).await;

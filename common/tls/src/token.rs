@@ -260,7 +260,7 @@ struct Times {
 /// Names a time of a token whose signature is right, and this machine's time.
 fn describe_times(token: &str, verb: &str, time: fn(&Times) -> Option<u64>) -> String {
     let times = jsonwebtoken::dangerous::insecure_decode_claims::<Times>(token).ok();
-    let time = times.and_then(|times| time(&times)).map(|time| format_time(at(time))).unwrap_or_default();
+    let time = times.and_then(|times| time(&times)).map_or_default(|time| format_time(at(time)));
     format!("{verb} {time}, and this node's clock says {}", format_time(SystemTime::now()))
 }
 

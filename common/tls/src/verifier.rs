@@ -139,7 +139,7 @@ fn sentence(
     dialled: &ServerName<'_>,
     authorities: &str,
 ) -> String {
-    let names = || Certificate::parse(certificate).map(|certificate| certificate.hosts.join(", ")).unwrap_or_default();
+    let names = || Certificate::parse(certificate).map_or_default(|certificate| certificate.hosts.join(", "));
     match problem {
         CertificateError::Other(OtherError(error)) if error.is::<TlsError>() => error.to_string(),
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => format!(

@@ -43,7 +43,7 @@ pub async fn degree_histogram(
 
 /// How many vertices of the partition are in each bin.
 pub(crate) fn count_degrees(graph: &Partition) -> Vec<i64> {
-    let bin = |degree: usize| (usize::BITS - degree.leading_zeros()) as usize;
+    let bin = |degree: usize| degree.bit_width() as usize;
     let mut counts = vec![0; bin(graph.all_vertices().len().saturating_sub(1)) + 1];
     for neighbours in graph.lists() {
         counts[bin(neighbours.len())] += 1;

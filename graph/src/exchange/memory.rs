@@ -168,6 +168,7 @@ impl Exchange for Local {
         self.run.owners.lock().clone()
     }
 
+    #[expect(clippy::unused_async_trait_impl, reason = "nothing may be published before the future is polled")]
     async fn publish(&self, graph: &Partition, values: Private) -> Result<(), ExchangeError> {
         if !values.fits(graph.vertices().len()) {
             return Err(ExchangeError::Misfit(values.round().to_owned()));

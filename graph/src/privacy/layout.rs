@@ -47,7 +47,7 @@ impl Form {
             Self::Bounded(sensitivity) => {
                 let noise = (NOISE_SCALES * 2_000_000).div_ceil(epsilon.millionths().max(1).into());
                 let greatest = u128::from(sensitivity) * (vertices as u128 + noise);
-                let bits_with_sign = u128::BITS - greatest.leading_zeros() + 1;
+                let bits_with_sign = greatest.bit_width() + 1;
                 Some(Layout::Vertices { width: 1, bytes: (bits_with_sign.div_ceil(8) as usize).min(VALUE_BYTES) })
             }
             Self::Totals(totals) => Some(Layout::Workers(vec![totals; owners].into())),

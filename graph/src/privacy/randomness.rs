@@ -33,7 +33,7 @@ impl Randomness {
             return Ok(0);
         }
         // At least half of the numbers with this many bits are below `end`.
-        let length = u64::BITS - (end - 1).leading_zeros();
+        let length = (end - 1).bit_width();
         loop {
             let (bits, left) = if self.spare.1 < length { (self.bits()?, u64::BITS) } else { self.spare };
             self.spare = (bits.unbounded_shr(length), left - length);

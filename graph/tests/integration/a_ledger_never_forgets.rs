@@ -227,5 +227,5 @@ async fn totals_that_do_not_fit_the_plan_cost_nothing() {
         let refused = computation.add_up(round, vec![1, 1], 1).await.expect_err(round);
         assert!(refused.to_string().contains("this number of totals"), "{refused}");
     }
-    assert!(ledger.entries().is_empty());
+    assert_eq!(ledger.entries(), []);
 }

@@ -50,12 +50,12 @@ fn a_key_has_its_known_probe() {
 fn a_pair_has_its_known_masked_row() {
     let encoding = encoding(1, ValueLayout::Fixed { bytes: 4 });
     let probe = encoding.parameters().probe(b"vertex-17");
-    let rows: Vec<&[u8]> = encoding.shard(0).chunks_exact(12).skip(probe.start() as usize).collect();
+    let rows = &encoding.shard(0).as_chunks::<12>().0[probe.start() as usize..];
     let mut sum = [0_u8; 12];
     let band_width = encoding.parameters().shape().band_width() as usize;
     for (column, row) in rows.iter().enumerate().take(band_width) {
         if probe.coefficients()[column / 64] >> (column % 64) & 1 == 1 {
-            sum.iter_mut().zip(*row).for_each(|(total, cell)| *total = total.wrapping_add(*cell));
+            sum.iter_mut().zip(row).for_each(|(total, cell)| *total = total.wrapping_add(*cell));
         }
     }
     assert_eq!(hex(&sum), "e1d7d80e5aa916de3bb39589");

@@ -90,7 +90,7 @@ fn write_field(page: &mut String, path: &str, field: &JSONSchemaProps, is_requir
     if let Some(description) = item.and_then(|item| item.description.as_deref()) {
         writeln!(page, "- Each item: {}", one_line(description)).ok();
     }
-    write_rules(page, &[rules(field), item.map(rules).unwrap_or_default()].concat());
+    write_rules(page, &[rules(field), item.map_or_default(rules)].concat());
     write_fields(page, &format!("{path}."), item.unwrap_or(field));
 }
 
@@ -183,7 +183,7 @@ fn range(field: &JSONSchemaProps) -> String {
 }
 
 fn at_most(most: Option<i64>, of: &str) -> String {
-    most.map(|most| format!(", at most {most} {of}")).unwrap_or_default()
+    most.map_or_default(|most| format!(", at most {most} {of}"))
 }
 
 /// The error messages of a schema's rules.

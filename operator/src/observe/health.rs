@@ -24,7 +24,7 @@ pub(super) fn health(report: &NodeReport) -> NodeHealth {
     let has_failed = report.refusal.as_deref() == Some(Reason::StorageFailed.as_str());
     NodeHealth {
         disk_fault: disk_fault.or_else(|| has_failed.then(|| "a write has failed".to_owned())),
-        disk_reason: failed("disk").map(Check::reason).unwrap_or_default(),
+        disk_reason: failed("disk").map_or_default(Check::reason),
         fence: unless_empty(&status.fence),
         unmet: TRANSIENT_CHECKS
             .iter()

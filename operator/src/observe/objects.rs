@@ -184,7 +184,7 @@ pub(super) async fn read_pods(
     match (mode, context.caches(subject.namespace).await?) {
         (ReadMode::Cached, Some(caches)) => {
             let cached = caches.of(subject.namespace);
-            Ok(cached.map(|cached| cached.pods.of_cluster(subject.namespace, subject.name)).unwrap_or_default())
+            Ok(cached.map_or_default(|cached| cached.pods.of_cluster(subject.namespace, subject.name)))
         }
         _ => list(&context.client, subject, "pods").await,
     }

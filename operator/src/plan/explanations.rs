@@ -27,7 +27,7 @@ impl Situation<'_> {
         }
         let not_running = || silent().take(MAX_NAMED_PODS).find_map(|ordinal| self.why_not_running(ordinal));
         let why = self.observed.lockout(self.desired).or_else(not_running);
-        format!("; {} did not answer{}", names.join(", "), why.map(|why| format!("; {why}")).unwrap_or_default())
+        format!("; {} did not answer{}", names.join(", "), why.map_or_default(|why| format!("; {why}")))
     }
 
     /// Explains why a pod does not exist or its container does not run, if Kubernetes reports that.
@@ -174,7 +174,7 @@ impl Situation<'_> {
             |volume: &VolumeSeen| volume.is_own_request && volume.capacity >= Some(self.desired.volume_bytes);
         let (ordinal, volume) = volumes.find(|(_, volume)| volume.grows() && !is_taken_back(volume))?;
         let size = |bytes: Option<u64>| ByteQuantity::from(bytes.unwrap_or_default());
-        let why = volume.obstacle.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        let why = volume.obstacle.as_ref().map_or_default(|why| format!(": {why}"));
         let (from, to) = (size(volume.capacity), size(volume.requested));
         Some(format!("the volume of {} grows from {from} to {to}{why}", self.desired.pod(ordinal)))
     }

@@ -185,7 +185,7 @@ fn the_set_is_recreated_only_when_stable(situation: &Situation<'_>, action: &Act
     if missing.is_none() && is_stable {
         return None;
     }
-    let detail = missing.map(|ordinal| format!("; {} is not", situation.desired.pod(ordinal))).unwrap_or_default();
+    let detail = missing.map_or_default(|ordinal| format!("; {} is not", situation.desired.pod(ordinal)));
     let message = format!("the StatefulSet is recreated only while there is a leader and all pods are Ready{detail}");
     Some(Blocker::new(BlockerCode::VotersNotReady, message))
 }

@@ -34,7 +34,7 @@ impl Situation<'_> {
         let (cluster, Replica { index, health, .. }) = (self.led()?, self.observed.replica(ordinal)?);
         let is_damaged = health.fence.is_some() || health.storage_damage.is_some();
         if is_damaged || (index.is_none() && !health.is_ahead_of_leader()) {
-            let fault = health.disk_fault.as_ref().map(|fault| format!(" ({fault})")).unwrap_or_default();
+            let fault = health.disk_fault.as_ref().map_or_default(|fault| format!(" ({fault})"));
             return Some(format!("to keep those rounds, its node must first run with sound data{fault}"));
         }
         let restored = cluster.taking_part().filter(|member| self.can_serve(member));

@@ -143,7 +143,7 @@ impl<'a> ListState<'a> {
             (None, Some(failure)) => format!(", and its last attempt failed: {}", failure.message),
             (None, None) => String::new(),
         };
-        format!("{state}{cause}{}", status.remedy.as_ref().map(|remedy| format!("; {remedy}")).unwrap_or_default())
+        format!("{state}{cause}{}", status.remedy.as_ref().map_or_default(|remedy| format!("; {remedy}")))
     }
 }
 

@@ -37,7 +37,7 @@ impl SilhouetteClusterStatus {
             conditions: with_transition_times(cluster, conditions, now),
             cluster_id: cluster_id(observed, plan),
             leader: seen.and_then(ClusterSeen::leader).map(|leader| format!("{name}-{}", leader.ordinal)),
-            members: seen.map(|seen| members(seen, &name)).unwrap_or_default(),
+            members: seen.map_or_default(|seen| members(seen, &name)),
             replicas: pods(observed),
             selector: Some(selector(&name)),
             quorum: seen.map(|seen| quorum(seen, observed)),

@@ -61,8 +61,8 @@ pub(super) fn with_certificate(situation: &Situation<'_>, degraded: (Truth, Expl
 
 fn expires(tls: &TlsSeen, files: &FilesSeen, verb: &str) -> Explanation {
     let at = humantime::format_rfc3339_seconds(SystemTime::UNIX_EPOCH + Duration::from_secs(files.expires));
-    let issuer = tls.expiring_issuer.as_ref().map(|name| format!("the issuer {name:?} of ")).unwrap_or_default();
-    let why = tls.problem.as_ref().map(|problem| format!(": {problem}")).unwrap_or_default();
+    let issuer = tls.expiring_issuer.as_ref().map_or_default(|name| format!("the issuer {name:?} of "));
+    let why = tls.problem.as_ref().map_or_default(|problem| format!(": {problem}"));
     ("CertificateExpires", format!("{issuer}the nodes' certificate {verb} {at}, and was not renewed{why}"))
 }
 

@@ -74,7 +74,7 @@ impl Security {
         if present.and_then(ResourceExt::resource_version).as_ref() != seen.map(|seen| &seen.0) {
             return Err(files_changed(subject));
         }
-        let nodes = self.cached(subject).map(|entry| entry.nodes).unwrap_or_default();
+        let nodes = self.cached(subject).map_or_default(|entry| entry.nodes);
         let files = if let TlsChange::Install { accepts_plaintext } = change {
             self.first_files(subject, objects, &nodes, *accepts_plaintext).await?
         } else {

@@ -53,7 +53,7 @@ impl Security {
         let (spec_version, max_age) = (Some(subject.spec_version()), max_age.min(self.0.key_source.interval));
         let mut nodes = match self.cached(&subject) {
             Some(entry) if entry.spec_version == spec_version && entry.at.elapsed() < max_age => return Ok(entry.seen),
-            entry => entry.map(|entry| entry.nodes).unwrap_or_default(),
+            entry => entry.map_or_default(|entry| entry.nodes),
         };
         let (seen, credentials) = self.read(&subject, survey, &mut nodes).await?;
         let entry = CacheEntry { at: Instant::now(), spec_version, seen: seen.clone(), credentials, nodes };

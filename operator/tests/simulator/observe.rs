@@ -102,7 +102,7 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
         outdated: if world.configuration_outdated { vec![Child::ConfigMap] } else { Vec::new() },
         replicas,
         cluster,
-        tls: world.tls.as_ref().map(|tls| tls.seen(world)).unwrap_or_default(),
+        tls: world.tls.as_ref().map_or_default(|tls| tls.seen(world)),
         rolling_elsewhere: world.rolling_elsewhere.then(|| "other/cluster".to_owned()),
         ..Observed::default()
     }

@@ -108,7 +108,7 @@ impl Decryptor {
             }
             ClientHint::Small(groups) => {
                 let products = secret.products(Instructions::detect(), groups);
-                for (words, masks) in words.chunks_mut(GROUP_COLUMNS).zip(products.chunks_exact(DIMENSION)) {
+                for (words, masks) in words.chunks_mut(GROUP_COLUMNS).zip(products.as_chunks::<DIMENSION>().0) {
                     for (word, mask) in words.iter_mut().zip(masks) {
                         *word = word.wrapping_sub(*mask);
                     }

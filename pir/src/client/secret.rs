@@ -89,7 +89,7 @@ impl Secret {
     pub(super) fn add_automorphism(&self, switching_key: &mut [u32]) {
         let mut image = Zeroizing::new([0; DIMENSION]);
         substitute(self.0.iter().map(|coefficient| coefficient.cast_unsigned()), AUTOMORPHISM, &mut image);
-        for (digit, block) in switching_key.chunks_exact_mut(DIMENSION).enumerate() {
+        for (digit, block) in switching_key.as_chunks_mut::<DIMENSION>().0.iter_mut().enumerate() {
             let shift = gadget_shift(digit);
             for (word, coefficient) in block.iter_mut().zip(&*image) {
                 *word = word.wrapping_add(coefficient << shift);
@@ -119,7 +119,7 @@ impl Task for MaskProduct<'_> {
         secret.transform(arithmetic);
         let mut product = Spectra::zero();
         let mut halves = Zeroizing::new(vec![[0; LANES]; DIMENSION]);
-        let words = self.words.as_chunks_mut::<DIMENSION>().0.chunks_exact_mut(POLYNOMIALS_AT_ONCE);
+        let words = self.words.as_chunks_mut::<DIMENSION>().0.as_chunks_mut::<POLYNOMIALS_AT_ONCE>().0;
         for (polynomials, words) in self.matrix.iter().zip(words) {
             product.set_product(arithmetic, polynomials, &secret);
             product.transform_back(arithmetic);

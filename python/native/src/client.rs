@@ -105,7 +105,7 @@ impl Client {
     }
 
     fn take_warnings(&self) -> Vec<String> {
-        self.connection().map(|client| client.take_warnings()).unwrap_or_default()
+        self.connection().map_or_default(|client| client.take_warnings())
     }
 
     fn series(

@@ -245,7 +245,7 @@ impl Retrieval for RetrievalService {
         }
         let shape = round.shape_for(&caller);
         let unknown = round.ready.manifest.filter(|manifest| request.known_manifest_digest != manifest.digest.0[..]);
-        let (round_id, manifest) = (round.ready.id.into(), unknown.map(|manifest| manifest.bytes).unwrap_or_default());
+        let (round_id, manifest) = (round.ready.id.into(), unknown.map_or_default(|manifest| manifest.bytes));
         Ok(self.vote(v1::GetShapeResponse { shape: Some(shape), round_id, possibly_old, manifest }))
     }
 

@@ -274,7 +274,7 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
         small_hint: spec.small_hint,
         plain: spec.plain,
         hashed: spec.hashed,
-        seed_of_uid: spec.seed_of.map(|uid| uid.to_string()).unwrap_or_default(),
+        seed_of_uid: spec.seed_of.map_or_default(|uid| uid.to_string()),
     }
 }
 

@@ -155,7 +155,7 @@ impl Arguments {
     pub(super) fn flags(&self) -> [Flag; 20] {
         // The flag can only turn the setting on.
         let insecure = self.insecure.then_some(true);
-        let mirror = self.mode.clone().map(|Mode::Mirror(mirror)| mirror).unwrap_or_default();
+        let mirror = self.mode.clone().map_or_default(|Mode::Mirror(mirror)| mirror);
         [
             Flag::new("storage.data_dir", "--data-dir", self.data_dir.as_ref()),
             Flag::new("name", "--name", self.name.as_ref()),

@@ -77,7 +77,7 @@ fn variable(name: String, value: &OsStr, keys: &Keys) -> Result<Option<Assignmen
 
 fn unknown(name: String, keys: &Keys) -> Problem {
     let path = name.trim_start_matches(VARIABLE_PREFIX).to_lowercase().replace("__", ".");
-    let nearest = keys.nearest_key(&path).map(Key::variable).unwrap_or_default();
+    let nearest = keys.nearest_key(&path).map_or_default(Key::variable);
     Problem::UnknownVariable { name, nearest }
 }
 

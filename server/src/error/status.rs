@@ -177,7 +177,7 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
             vec![("series", series.clone()), ("hashed", is_hashed.to_string())]
         }
         Rejection::ListReplaced { id, in_service } | Rejection::RollbackOutdated { id, in_service } => {
-            let in_service = in_service.as_ref().map(ToString::to_string).unwrap_or_default();
+            let in_service = in_service.as_ref().map_or_default(ToString::to_string);
             vec![("roundId", id.to_string()), ("inService", in_service)]
         }
         Rejection::RoundSpecDiffers { id, fields } => {

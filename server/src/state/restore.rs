@@ -143,7 +143,7 @@ impl State {
         previous: Option<Self>,
         mut read: impl FnMut(&ChunkKey) -> Option<Bytes>,
     ) -> Vec<RestoreError> {
-        let mut earlier = previous.map(|previous| previous.rounds).unwrap_or_default();
+        let mut earlier = previous.map_or_default(|previous| previous.rounds);
         earlier.retain(|uid, earlier| self.live_round(*uid).is_some_and(|round| round.continues(earlier)));
         let open = self.unshredded_rounds().filter(|round| matches!(round.phase(), Phase::Open));
         open.filter_map(|round| round.build_index(earlier.remove(&round.uid()), &mut read).err()).collect()

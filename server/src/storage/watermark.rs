@@ -82,7 +82,7 @@ impl Confirmation {
         if written != check(body) {
             return None;
         }
-        let mut numbers = body.chunks_exact(8).filter_map(|bytes| bytes.try_into().ok().map(u64::from_be_bytes));
+        let mut numbers = body.as_chunks().0.iter().copied().map(u64::from_be_bytes);
         let mut next = || numbers.next();
         Some(Self { term: Term(next()?), vote: next()?, last: (Term(next()?), LogIndex(next()?)) })
     }

@@ -109,7 +109,7 @@ fn a_round_that_nobody_published_to_is_sealed_and_encoded_like_any() {
     machine.wait(5_000);
     machine.seal(1, 0).unwrap();
     let recipe = Recipe::of(machine.live_round(uid(1)).unwrap()).unwrap();
-    assert!(recipe.chunks().is_empty());
+    assert_eq!(recipe.chunks(), []);
     let buffers = recipe.buffers();
     let pairs = recipe.gather(&buffers, |keys| machine.read(keys), NonZeroUsize::MIN).unwrap();
     let encoding = recipe.encode(&pairs, NonZeroUsize::MIN).unwrap();

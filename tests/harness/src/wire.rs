@@ -175,7 +175,7 @@ pub fn refused<T>(outcome: Result<T, Status>) -> Result<Refused> {
     let info = status.get_details_error_info().with_context(|| format!("no ErrorInfo in {status:?}"))?;
     ensure!(info.domain == "silhouette.dev", "the reason's domain is {}", info.domain);
     ensure!(!status.message().is_empty(), "{} has no message", info.reason);
-    let fields = status.get_details_bad_request().map(|bad| bad.field_violations).unwrap_or_default();
+    let fields = status.get_details_bad_request().map_or_default(|bad| bad.field_violations);
     Ok(Refused {
         code: status.code(),
         reason: info.reason,

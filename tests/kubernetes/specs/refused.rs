@@ -226,7 +226,7 @@ async fn the_refusal_of_a_url_does_not_repeat_its_credentials() -> Result<()> {
     let files = json!([{ "url": url }]);
     let list = json!({ "name": "a", "url": url, "sources": files, "allowlists": files, "schedule": "@hourly" });
     let answer = create(&namespace, &with_spec(&json!({ "lists": [list] })), FieldValidation::Strict, Keep::No).await?;
-    let refusal = answer.err().map(|error| error.to_string()).unwrap_or_default();
+    let refusal = answer.err().map_or_default(|error| error.to_string());
     let fields = ["lists[0].url", "sources[0].url", "allowlists[0].url"];
     anyhow::ensure!(
         fields.iter().all(|field| refusal.contains(field)) && !refusal.contains("confidential"),

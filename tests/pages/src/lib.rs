@@ -22,7 +22,6 @@ static PAGES: Mutex<()> = Mutex::new(());
 ///
 /// # Panics
 /// If the file differs, or cannot be written.
-#[expect(clippy::panic, reason = "it fails the test that calls it")]
 pub fn check(file: &str, text: &str) {
     let path = path(file);
     if env::var_os(WRITE).is_some() {

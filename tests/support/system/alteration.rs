@@ -42,7 +42,7 @@ impl Alteration {
             if field.r#type() != Type::Message {
                 all.push(Self { path: vec![step.clone()], removes: false });
             }
-            for mut alteration in inner.map(Self::all_of).unwrap_or_default() {
+            for mut alteration in inner.map_or_default(Self::all_of) {
                 alteration.path.insert(0, step.clone());
                 all.push(alteration);
             }

@@ -189,7 +189,7 @@ impl ServedList {
     fn explain(&self, error: &Error) -> ApiError {
         let advice =
             error.known_reason().and_then(|reason| advice(reason, self.source)).filter(|_| !is_about_url(error));
-        let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
+        let advice = advice.map_or_default(|advice| format!("; {advice}"));
         ApiError::unavailable(error.reason(), format!("{error}{advice}"))
     }
 }

@@ -124,7 +124,7 @@ impl Request {
         match (caller, known) {
             _ if *role == Role::Mirror => {}
             (Some(caller), known) if caller.role == Role::Mirror && self.hosts.len() == 1 => {
-                (identity, hosts) = (caller, known.map(|known| known.certificate.hosts.clone()).unwrap_or_default());
+                (identity, hosts) = (caller, known.map_or_default(|known| known.certificate.hosts.clone()));
             }
             (Some(caller), _) if self.hosts.len() == 1 => (identity, hosts) = (caller, Vec::new()),
             (Some(_), _) if *role == Role::Node => {

@@ -88,12 +88,12 @@ impl Record {
             let mut file = fs::OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(&path)?;
             // On a local disk, one write that appends is atomic even without the lock.
             let _ = file.lock();
-            let mut last = [b'\n'];
+            let mut last = *b"\n";
             if let Some(offset) = file.metadata()?.len().checked_sub(1) {
                 file.read_exact_at(&mut last, offset)?;
             }
             // A full disk may have cut the last line off.
-            let start = if last == [b'\n'] { "" } else { "\n" };
+            let start = if last == *b"\n" { "" } else { "\n" };
             file.write_all(format!("{start}{}\n", serde_json::to_string(event)?).as_bytes())?;
             file.sync_all()
         })

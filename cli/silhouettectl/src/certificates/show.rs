@@ -72,7 +72,7 @@ impl Listing {
             let identity = certificate.identity().filter(|_| certificate.allows_clients());
             Row {
                 name: name.clone(),
-                role: identity.map(|identity| identity.role.to_string()).unwrap_or_default(),
+                role: identity.map_or_default(|identity| identity.role.to_string()),
                 hosts: certificate.hosts.clone(),
                 expires: humantime::format_rfc3339_seconds(certificate.not_after).to_string(),
                 fingerprint: certificate.fingerprint.to_string(),

@@ -48,7 +48,7 @@ impl Recover {
     /// Says what would be kept and lost, asks, and then recovers. After an interruption, it does what is left.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let recovery = session.client()?.cluster().plan_recovery(&self.lost).await?;
-        let cluster_id = recovery.identity.cluster.as_ref().map(ToString::to_string).unwrap_or_default();
+        let cluster_id = recovery.identity.cluster.as_ref().map_or_default(ToString::to_string);
         session.terminal.report_step(summary(&recovery));
         session.terminal.warn(&warnings(&recovery));
         if self.dry.dry_run {

@@ -213,7 +213,7 @@ impl InputFile<'_> {
 impl Publication {
     /// The number of pairs and the detected format, for the user.
     pub(crate) fn summary(&self) -> String {
-        let form = self.form.map(|form| format!(", {form}")).unwrap_or_default();
+        let form = self.form.map_or_default(|form| format!(", {form}"));
         let repeats = match self.repeats {
             0 => String::new(),
             1 => ", and 1 repeat that was dropped".to_owned(),

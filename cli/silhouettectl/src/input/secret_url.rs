@@ -28,7 +28,7 @@ impl SecretUrl {
 
     /// The URL without the parts in which credentials may change from day to day. Its path may still have some.
     pub(super) fn identity(&self) -> String {
-        self.0.as_ref().map(|url| origin(url) + url.path()).unwrap_or_default()
+        self.0.as_ref().map_or_default(|url| origin(url) + url.path())
     }
 
     /// The path, whose end may imply a format.

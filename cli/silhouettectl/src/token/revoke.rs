@@ -114,6 +114,6 @@ fn id_of(token: &str) -> Option<String> {
 
 fn describe(token: &IssuedToken) -> String {
     let rights = &token.grant.rights;
-    let worker = rights.worker.as_deref().map(|name| format!(" {}", printable(name))).unwrap_or_default();
+    let worker = rights.worker.as_deref().map_or_default(|name| format!(" {}", printable(name)));
     format!("the token of {}{worker} until {}", rights.role, humantime::format_rfc3339_seconds(token.expires))
 }

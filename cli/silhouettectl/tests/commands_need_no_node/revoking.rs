@@ -180,11 +180,11 @@ fn bad_input_changes_nothing() {
         assert!(error.contains(named) && files() == before, "{arguments}: {error}");
     }
     assert!(sandbox.output("certificates revoke node-1 --offline --dry-run").contains("revoked (dry run)"));
-    assert!(files() == before);
+    assert_eq!(files(), before);
 
     fs::write(sandbox.path("access.yaml"), "cluster: silhouette\nrevoked: [\n").expect("written");
     assert!(sandbox.usage_error(&[], "certificates revoke reader --offline").contains("nothing was changed"));
-    assert!(files()[1..] == before[1..]);
+    assert_eq!(files()[1..], before[1..]);
 }
 
 #[test]

@@ -288,7 +288,7 @@ mod tests {
 
     fn problem(nodes: &[Node], lost: &[&str]) -> String {
         let lost: Vec<_> = lost.iter().map(ToString::to_string).collect();
-        choose(nodes, Vec::new(), &lost).err().map(|error| error.to_string()).unwrap_or_default()
+        choose(nodes, Vec::new(), &lost).err().map_or_default(|error| error.to_string())
     }
 
     #[test]

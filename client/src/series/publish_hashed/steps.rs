@@ -311,7 +311,7 @@ impl Publisher {
         // An upload can take an hour, in which lists may have expired.
         let rounds = self.series.rounds().await?;
         self.check_not_overtaken(&upload.earlier, &rounds, last)?;
-        let replaces_uid = in_service(&rounds).map(|list| list.uid.to_string()).unwrap_or_default();
+        let replaces_uid = in_service(&rounds).map_or_default(|list| list.uid.to_string());
         let (own, mut earlier): (Vec<_>, Vec<_>) =
             rounds.into_iter().partition(|round| started.iter().any(|part| part.uid == round.uid));
         earlier.retain(|round| list_number(&round.id) < list_number(&last.id));
@@ -332,7 +332,7 @@ impl Publisher {
             replaces_uid,
             part_uids: other_parts.iter().map(|part| part.uid.to_string()).collect(),
             expires_ms: signing.map_or(0, |signing| signing.expires_ms),
-            spare_uid: Some(pruning.kept.map(|uid| uid.to_string()).unwrap_or_default()),
+            spare_uid: Some(pruning.kept.map_or_default(|uid| uid.to_string())),
         };
         let ask = |connection| {
             let request = request.clone();

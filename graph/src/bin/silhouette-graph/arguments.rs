@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn every_command_has_an_example() {
         for command in command().get_subcommands() {
-            let before = command.get_before_help().map(ToString::to_string).unwrap_or_default();
+            let before = command.get_before_help().map_or_default(ToString::to_string);
             assert!(before.starts_with("Examples:\n  silhouette-graph"), "{}", command.get_name());
         }
     }

@@ -41,7 +41,7 @@ impl Input {
         let (graph, reading) = self.read(declared)?;
         ensure!(graph.is_whole(), "{} is only one partition of a graph; give the whole graph", self.file.display());
         report_graph(&graph, reading.as_ref());
-        Ok((graph, reading.map(|reading| reading.doubts).unwrap_or_default()))
+        Ok((graph, reading.map_or_default(|reading| reading.doubts)))
     }
 }
 

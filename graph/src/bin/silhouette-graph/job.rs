@@ -116,7 +116,7 @@ pub(crate) struct Outcome<F> {
 impl<F> Outcome<F> {
     /// The errors of a result, if the exact one is known.
     pub(crate) fn errors(&self, compare: impl FnOnce(&Simulation) -> Vec<Measure>) -> Vec<Measure> {
-        self.comparison.as_ref().map(compare).unwrap_or_default()
+        self.comparison.as_ref().map_or_default(compare)
     }
 
     /// Writes the full results, if they were asked for.

@@ -35,7 +35,7 @@ pub(super) fn identity(node: &NodeHandle) -> Result<v1::Identity, ApiError> {
 pub(super) async fn status(node: &NodeHandle, caller: &Caller) -> Result<v1::GetStatusResponse, ApiError> {
     let identity = identity(node)?;
     let store = node.store()?;
-    let storage_damage = store.damage().map(|damage| damage.to_string()).unwrap_or_default();
+    let storage_damage = store.damage().map_or_default(|damage| damage.to_string());
     let disk = tokio::task::spawn_blocking(move || (store.disk_bytes(), store.disk_space())).await;
     let (disk_bytes, space) = disk.map_err(|error| task_failed(&error))?;
     let common = v1::GetStatusResponse {
@@ -116,7 +116,7 @@ pub(super) fn with_member_status(
         rounds_held,
         rounds_known: state.live_rounds().count() as u32,
         progress: raft.progress.iter().map(|of| progress(&state, of, caller)).collect(),
-        fence: member.consensus.fence().map(ToString::to_string).unwrap_or_default(),
+        fence: member.consensus.fence().map_or_default(ToString::to_string),
         rounds_at_risk: state.rounds_at_risk().count() as u32,
         lost_round_ids: lost.take(MAX_NAMED_ROUNDS).map(|round| round.id().to_string()).collect(),
         degradations: degraded.iter().filter_map(|(uid, part)| degradation(&state, *uid, *part, caller)).collect(),

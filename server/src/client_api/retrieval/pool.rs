@@ -50,7 +50,7 @@ impl Matrix for HeldRound {
     }
 
     fn answer_many(&self, queries: &[&[u8]], threads: NonZeroUsize) -> Vec<Result<Vec<u8>, QueryError>> {
-        self.table().map(|table| table.database.answer_many_on(queries, threads)).unwrap_or_default()
+        self.table().map_or_default(|table| table.database.answer_many_on(queries, threads))
     }
 }
 

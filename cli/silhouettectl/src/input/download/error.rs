@@ -102,7 +102,7 @@ impl DownloadError {
 }
 
 fn after_redirect(origin: Option<&str>) -> String {
-    origin.map(|origin| format!(" after a redirect to {origin}")).unwrap_or_default()
+    origin.map_or_default(|origin| format!(" after a redirect to {origin}"))
 }
 
 fn advice(status: StatusCode, is_redirected: bool) -> &'static str {

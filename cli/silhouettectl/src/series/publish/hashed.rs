@@ -82,7 +82,7 @@ impl Publish {
         let reading = async {
             let (list, summary) = self.read_list(session, kind).await?;
             if self.value_type.is_some() && !list.has_values() && list.kept() > 0 {
-                let name = self.sources.only_source().map(|source| format!("{source}: ")).unwrap_or_default();
+                let name = self.sources.only_source().map_or_default(|source| format!("{source}: "));
                 return Err(Failure::Usage(format!(
                     "{name}no values were read; choose them with --column KEY,VALUE, or leave out --value-type"
                 )));

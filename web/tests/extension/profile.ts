@@ -60,7 +60,7 @@ export class Profile {
 
   async start(folder = UNPACKED): Promise<void> {
     this.browser = await startBrowser(this.name);
-    this.#id = await this.browser.installExtension(folder);
+    this.#id = (await this.browser.installExtension(folder)).id;
     this.options = await this.pageWith("#save:enabled");
   }
 

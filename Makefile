@@ -278,7 +278,7 @@ soak: ## Run long tests with new seeds (PARTS="histories durability" MINUTES=10;
 	@exec python3 tests/tools/soak.py --folder "$(TARGET)/soak" --minutes="$(or $(MINUTES),10)" $(if $(SEED),--seed="$(SEED)") \
 		--repeated "$(SOAK_REPEATED)" --once "$(SOAK_ONCE)" --optional "$(SOAK_OPTIONAL)" -- $(PARTS)
 
-soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir under qemu
+soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir under qemu (needs Rust's own target for ARM Linux)
 	tests/tools/on-arm.sh build --workspace
 	tests/tools/on-arm.sh test $(MATHEMATICS) --tests
 

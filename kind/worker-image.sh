@@ -28,7 +28,7 @@ import_root() {
 make_base() {
     command -v micromamba >/dev/null || fail "Python for the worker's image needs micromamba; see https://mamba.readthedocs.io"
     node/debian.sh "$root" ca-certificates
-    rm -r "$root/usr/local"
+    rm -r "${root:?}/usr/local"
     micromamba create --yes --quiet --prefix "$root/usr/local" --relocate-prefix /usr/local --always-copy \
         --override-channels --channel conda-forge python=$PYTHON_VERSION >&2
     add_wheels numpy tqdm

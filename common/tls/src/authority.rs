@@ -8,7 +8,7 @@ use std::{
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    SanType,
+    PKCS_ECDSA_P256_SHA256, SanType,
 };
 use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
 use zeroize::Zeroizing;
@@ -36,7 +36,7 @@ pub struct Issued {
 impl Authority {
     /// Creates an authority that is valid from now on.
     pub fn create(cluster: &ClusterName, valid: Duration) -> Result<Issued, TlsError> {
-        let key = KeyPair::generate().map_err(|error| failed(&error))?;
+        let key = create_key()?;
         let mut params = params(&Self::valid_for(valid));
         params.distinguished_name.push(DnType::OrganizationName, "Silhouette");
         params.distinguished_name.push(DnType::CommonName, cluster.as_str());
@@ -113,7 +113,7 @@ impl Authority {
     }
 
     fn sign(&self, mut params: CertificateParams, hosts: &[String]) -> Result<Issued, TlsError> {
-        let key = KeyPair::generate().map_err(|error| failed(&error))?;
+        let key = create_key()?;
         for host in hosts {
             params.subject_alt_names.push(match host.parse::<IpAddr>() {
                 Ok(address) => SanType::IpAddress(address),
@@ -143,6 +143,12 @@ fn params_of_holder(identity: &Identity, valid: &Range<SystemTime>) -> Result<Ce
     params.subject_alt_names.push(SanType::URI(uri));
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     Ok(params)
+}
+
+/// Creates a key on the curve P-256. Tokens need that curve, and handshakes are slower with rcgen's default.
+pub(crate) fn create_key() -> Result<KeyPair, TlsError> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+        .map_err(|error| TlsError::Refused(format!("cannot create a key: {error}")))
 }
 
 fn failed(error: &rcgen::Error) -> TlsError {

@@ -283,6 +283,15 @@ fn files_that_do_not_belong_together_are_refused() {
 }
 
 #[test]
+fn every_new_key_is_on_the_curve_p256() {
+    let root = Authority::create(&cluster(), HOUR).expect("created");
+    let issued = authority().0.issue(&Identity::node(cluster()), &hosts(), &valid()).expect("issued");
+    for key in [root.key, issued.key, TokenKey::create().expect("created")] {
+        assert_eq!(rcgen::KeyPair::from_pem(&key).expect("a key").algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
+    }
+}
+
+#[test]
 fn a_certificate_for_servers_only_is_refused() {
     let key = rcgen::KeyPair::generate().expect("a key");
     let (_, ca) = authority();

@@ -16,7 +16,7 @@ use rcgen::KeyPair;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use zeroize::Zeroizing;
 
-use crate::{ClusterName, Credential, Grant, Rights, TlsError, format_time};
+use crate::{ClusterName, Credential, Grant, Rights, TlsError, authority::create_key, format_time};
 
 /// A private key that signs tokens.
 pub struct TokenKey(EncodingKey);
@@ -40,8 +40,7 @@ struct Claims {
 impl TokenKey {
     /// Creates a key, as PEM.
     pub fn create() -> Result<Zeroizing<String>, TlsError> {
-        let key = KeyPair::generate().map_err(|error| TlsError::Refused(format!("cannot create a key: {error}")))?;
-        Ok(Zeroizing::new(key.serialize_pem()))
+        Ok(Zeroizing::new(create_key()?.serialize_pem()))
     }
 
     /// Reads a key from PEM. `file` is used only in errors.

@@ -44,8 +44,16 @@ fn scalar_value(scalar: &Scalar<'_>) -> Option<Value> {
 pub(super) fn write(value: &Value) -> String {
     match value {
         Value::String(text) if is_plain(text) => text.clone(),
-        // JSON is YAML.
-        value => value.to_string(),
+        // JSON is YAML, once the characters that only JSON allows are escaped.
+        value => value.to_string().chars().map(escape_unprintable).collect(),
+    }
+}
+
+fn escape_unprintable(character: char) -> String {
+    if character.is_control() || matches!(character, '\u{fffe}' | '\u{ffff}') {
+        format!("\\u{:04x}", u32::from(character))
+    } else {
+        character.into()
     }
 }
 
@@ -102,6 +110,13 @@ mod tests {
         for text in ["", "12", "true", "null", "~", "a: b", "a #b", "[::1]:7601", "1e3", "a:"] {
             assert_eq!(write(&Value::from(text)), format!("{text:?}"));
         }
+    }
+
+    #[test]
+    fn unprintable_characters_are_escaped() {
+        let text = Value::from("\u{7f}\u{85}\u{9f}\u{ffff}");
+        assert_eq!(write(&text), r#""\u007f\u0085\u009f\uffff""#);
+        reads_back(&text).unwrap();
     }
 
     #[test]

@@ -7,3 +7,5 @@ pub mod kind;
 pub mod kubernetes;
 pub mod promtool;
 pub mod system;
+
+use silhouette_features as _;

@@ -22,7 +22,7 @@ checkout=$(cd "$(dirname "$0")/../.." && pwd)
 here=$PWD
 cd "$HOME"
 mount -t tmpfs tmpfs "$HOME"
-for folder in "$checkout" "${1%/deps/*}" "${CARGO_HOME:-$HOME/.cargo}" "${RUSTUP_HOME:-$HOME/.rustup}"; do
+for folder in "$checkout" "${1%/build/*}" "${CARGO_HOME:-$HOME/.cargo}" "${RUSTUP_HOME:-$HOME/.rustup}"; do
     # The shell is still in the real home folder, so a relative path reaches what the new mount hides.
     below_home=${folder#"$HOME"/}
     if [ "$below_home" != "$folder" ] && [ -d "$below_home" ]; then

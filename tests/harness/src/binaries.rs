@@ -42,8 +42,8 @@ impl Version {
 pub fn binary(name: &str) -> Result<PathBuf> {
     let current = std::env::current_exe().context("cannot find the path of this program")?;
     let folder = current.parent().context("a program is in a folder")?;
-    // Programs are in the profile's folder, such as `target/debug`; tests and benchmarks are in `deps` below it.
-    let folder = folder.parent().filter(|_| folder.ends_with("deps")).unwrap_or(folder);
+    // Programs are in the profile's folder, such as `target/debug`; tests and benchmarks are in `build/PACKAGE/HASH/out` below it.
+    let folder = folder.ancestors().nth(4).filter(|_| folder.ends_with("out")).unwrap_or(folder);
     let folder = std::env::var_os(BINARIES_FOLDER).map_or_else(|| folder.to_owned(), PathBuf::from);
     let path = folder.join(name);
     if !path.is_file() {

@@ -41,9 +41,10 @@ def find_examples(*commit: str) -> list[object]:
 def link_flags() -> list[str]:
     """The flags with which rustc finds the dependencies."""
     messages = map(json.loads, Path(os.environ["CARGO_MESSAGES"]).read_text().splitlines())
-    files = {each["target"]["name"]: each["filenames"][0] for each in messages if "filenames" in each}
-    # Tokio is in one folder with all other libraries.
-    return [f"-Ldependency={Path(files['tokio']).parent}", *(f"--extern={name}={files[name]}" for name in DEPENDENCIES)]
+    files = [(each["target"]["name"], Path(file)) for each in messages for file in each.get("filenames", [])]
+    # Cargo gives each library a folder of its own.
+    folders = {f"-Ldependency={file.parent}" for _, file in files}
+    return [*folders, *(f"--extern={name}={file}" for name, file in files if name in DEPENDENCIES)]
 
 
 @pytest.mark.parametrize(("code", "expected"), find_examples() + find_examples(os.environ["RELEASED_COMMIT"]))

@@ -43,7 +43,7 @@ fn peer(row: &Row) -> String {
     let peer_wins = if row.is_rate() || row.unit == OPEN_ROUNDS { row.peer > row.ours } else { row.peer < row.ours };
     let emphasis = if peer_wins { "**" } else { "" };
     let named = |name| format!("{name}: {emphasis}{}{emphasis}", with_unit(row.peer, &row.unit));
-    row.beside.as_ref().map(named).unwrap_or_default()
+    row.beside.as_ref().map_or_default(named)
 }
 
 /// Our figures. Their ranges and remarks stay in the report.

@@ -116,8 +116,8 @@ impl Hint {
     }
 
     /// Returns the words of each column of a full hint, or of each group of a small one.
-    pub(crate) fn polynomials(&self) -> impl ExactSizeIterator<Item = &[u32]> {
-        self.words.as_chunks::<DIMENSION>().0.iter().map(|words| &words[..])
+    pub(crate) fn polynomials(&self) -> impl ExactSizeIterator<Item = &[u32; DIMENSION]> {
+        self.words.as_chunks().0.iter()
     }
 
     /// Whether the hint has the dimensions of this plan.

@@ -46,7 +46,7 @@ fn bytes_of_the_greatest_magnitude_are_exact() {
         let hint = Database::new(&plan, &encoding, NonZeroUsize::MIN).expect("fits").hint(threads(1));
         let columns = reference::columns(&encoding);
         let expected = reference::hint(encoding.parameters().hash_seed(), &columns[..1]);
-        assert!(hint.polynomials().all(|column| column == expected), "bytes {byte:#x}");
+        assert!(hint.polynomials().all(|column| expected == column), "bytes {byte:#x}");
     }
 }
 

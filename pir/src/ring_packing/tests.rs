@@ -50,7 +50,7 @@ fn the_hint_and_the_extra_rows_are_those_of_the_definition() {
     let hint = database.hint(NonZeroUsize::MIN);
     let full = Database::new(&exact(523, HintSize::Full), &encoding, NonZeroUsize::MIN).expect("fits");
     let full_hint = full.hint(NonZeroUsize::MIN);
-    let columns: Vec<&[u32]> = full_hint.polynomials().collect();
+    let columns: Vec<&[u32]> = full_hint.polynomials().map(|column| column.as_slice()).collect();
     // Two blocks cover the 1,127 rows.
     let masks: Vec<_> =
         PublicMatrix::expand(encoding.parameters().hash_seed(), 8 * 1_024).polynomials().skip(2).collect();
@@ -58,7 +58,7 @@ fn the_hint_and_the_extra_rows_are_those_of_the_definition() {
     assert_eq!(hint.polynomials().len(), 2);
     for (group, (columns, found)) in columns.chunks(512).zip(hint.polynomials()).enumerate() {
         let (expected, factors) = reference::ring_packing(columns, &masks);
-        assert!(found == expected, "the hint of group {group}");
+        assert!(expected == found, "the hint of group {group}");
         for (column, factors) in (512 * group..).zip(factors) {
             assert!(extra_rows(&database, column) == factors, "column {column}");
             let squares = factors.iter().map(|factor| u64::from(factor.unsigned_abs()).pow(2));

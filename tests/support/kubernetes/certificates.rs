@@ -7,6 +7,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair,
     KeyUsagePurpose,
 };
+use silhouette_tls::TokenKey;
 
 /// The authority for the API server and its clients.
 pub(super) struct Authority {
@@ -74,7 +75,7 @@ fn named(user: &str, group: Option<&str>) -> CertificateParams {
 
 /// Writes the key pair that the API server lists to `service-accounts.key` and `.pub`, and makes it the signing key.
 pub(super) fn write_service_account_keys(folder: &Path) -> Result<()> {
-    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let key = KeyPair::from_pem(&TokenKey::create()?)?;
     write(&folder.join("signing.key"), &key.serialize_pem())?;
     write(&folder.join("service-accounts.key"), &key.serialize_pem())?;
     write(&folder.join("service-accounts.pub"), &key.public_key_pem())

@@ -11,16 +11,14 @@ use k8s_openapi::api::{
 use kube::{Api, ResourceExt as _, api::PostParams};
 use rcgen::KeyPair;
 use serde_json::{Value, json};
+use silhouette_tls::TokenKey;
 
 use super::{Credentials, Identity, Kubernetes, write};
 
 impl Kubernetes {
     /// Restarts the API server with a new signing key that it does not list, as some managed ones do every week.
     pub async fn change_signing_key(&self) -> Result<()> {
-        write(
-            &self.folder().join("signing.key"),
-            &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_pem(),
-        )?;
+        write(&self.folder().join("signing.key"), &TokenKey::create()?)?;
         self.services.lock().retain(|service| service.name() != "kube-apiserver");
         self.run("kube-apiserver", &self.api_server_arguments)?;
         self.wait_for_api_server().await

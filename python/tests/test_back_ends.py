@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from forks import forked, run_forked
 from nodes import running_node
 from relay import Relay, running_relay
 from silhouette_client import (
@@ -196,13 +197,9 @@ def test_a_forked_process_answers_from_the_inherited_copy_and_refreshes_it(tmp_p
             assert series.check(KEYS).results == FIRST
 
         from_child, to_parent = multiprocessing.Pipe(duplex=False)
-        child = multiprocessing.get_context("fork").Process(
-            target=follow_in_child, args=(series, to_parent), daemon=True
-        )
-        child.start()
-        # A child that fails then ends the waits for its messages.
-        to_parent.close()
-        with from_child:
+        with from_child, forked(follow_in_child, series, to_parent):
+            # A child that fails then ends the waits for its messages.
+            to_parent.close()
             inherited = from_child.recv()
             assert (inherited.results, inherited.verified) == (FIRST, True)
             assert check_until(series, lambda checked: checked.possibly_old).results == FIRST
@@ -210,14 +207,10 @@ def test_a_forked_process_answers_from_the_inherited_copy_and_refreshes_it(tmp_p
                 publisher.series("forked").publish_hashed(["b.example"], keys="domain", sign_with=key)
                 assert from_child.recv().results == SECOND
                 assert check_until(series, lambda checked: checked.round_id == "forked/2").results == SECOND
-        child.join()
-        assert child.exitcode == 0
 
 
 def test_a_forked_process_that_only_closes_the_client_leaves_the_parent_alone(client: Client, numbers: str) -> None:
     series = client.series(numbers, public_key=SIGNER.public_key, refresh=0.1)
     assert "7" in series
-    child = multiprocessing.get_context("fork").Process(target=client.close, daemon=True)
-    child.start()
-    child.join()
-    assert (child.exitcode, series.check(["7"]).results) == (0, (Listed("7", ""),))
+    run_forked(client.close)
+    assert series.check(["7"]).results == (Listed("7", ""),)

@@ -1,7 +1,6 @@
 """What workers do with the client."""
 
 import asyncio
-import multiprocessing
 import os
 import pickle
 import pty
@@ -18,6 +17,7 @@ import pandas as pd
 import pytest
 
 import silhouette_graph
+from forks import run_forked
 from nodes import PROGRAMS, running_node
 from silhouette_client import (
     AsyncClient,
@@ -309,10 +309,7 @@ def test_threads_go_on_while_one_waits(client: Client) -> None:
 def test_copies_and_forked_processes_connect_anew(client: Client) -> None:
     publish_alone(client, "copies", {"key": 17}, int)
     assert pickle.loads(pickle.dumps(client)).get("copies", "key", int) == 17
-    forked = multiprocessing.get_context("fork").Process(target=read_in_child, args=(client,))
-    forked.start()
-    forked.join()
-    assert forked.exitcode == 0
+    run_forked(read_in_child, client)
 
 
 def read_in_child(client: Client) -> None:

@@ -1,6 +1,5 @@
 """What the graph library computes, with networkx as oracle."""
 
-import multiprocessing
 import os
 import pickle
 import subprocess
@@ -15,6 +14,7 @@ import numpy as np
 import pytest
 
 import silhouette_graph as sg
+from forks import run_forked
 from nodes import PROGRAMS
 from silhouette_client import LocalNode
 
@@ -192,10 +192,8 @@ def test_a_ledger_belongs_to_one_process(friends: nx.Graph, tmp_path: Path) -> N
     [file] = split(friends, tmp_path, 1, "1")
     part = sg.Partition(file)
     assert "in use by another process" in open_in_another_process(file).stderr
-    forked = multiprocessing.get_context("fork").Process(target=spend_in_vain, args=(part,))
-    forked.start()
-    forked.join()
-    assert (forked.exitcode, part.spent) == (0, 0)
+    run_forked(spend_in_vain, part)
+    assert part.spent == 0
 
 
 def spend_in_vain(part: sg.Partition) -> None:

@@ -46,6 +46,7 @@ class Invalid(_NotABoolean):
     """What is wrong, such as `not a valid host name, IP address or URL`. It never contains the key."""
 
 
+# Not a `type` statement, with which `isinstance` would refuse it.
 KeyResult = Listed | Unlisted | Invalid
 """The result for one key. It cannot be used as a boolean: compare its `verdict`, or use a `match` statement."""
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import numpy as np
 
+# Not a `type` statement, with which `isinstance` would refuse it.
 Epsilon = str | int | float | Decimal | Fraction | np.floating[Any] | np.integer[Any]
 """The privacy cost for each edge, counting both of its ends. Numbers are rounded down to six decimal places."""
 

@@ -18,6 +18,7 @@ from .epsilon import Epsilon, exact
 from .errors import warn
 from .partition import whole_graph
 
+# Not a `type` statement, which would hide the names from `get_args`.
 Algorithm = Literal[
     "cores",
     "published-cores",

@@ -50,7 +50,7 @@ fn the_hint_and_the_extra_rows_are_those_of_the_definition() {
     let hint = database.hint(NonZeroUsize::MIN);
     let full = Database::new(&exact(523, HintSize::Full), &encoding, NonZeroUsize::MIN).expect("fits");
     let full_hint = full.hint(NonZeroUsize::MIN);
-    let columns: Vec<&[u32]> = full_hint.polynomials().map(|column| column.as_slice()).collect();
+    let columns: Vec<&[u32]> = full_hint.polynomials().map(AsRef::as_ref).collect();
     // Two blocks cover the 1,127 rows.
     let masks: Vec<_> =
         PublicMatrix::expand(encoding.parameters().hash_seed(), 8 * 1_024).polynomials().skip(2).collect();

@@ -66,10 +66,6 @@ pub const PUBLISHED: [&str; 19] = [
 pub const DETAILS: &str = "details";
 /// Large lists under a cluster's default limits. The manual shows the rows that have a target.
 pub const DEFAULT_LIMITS: &str = "default-limits";
-/// Lists that are too large to measure, as the planner computes them.
-pub const PLANNED: &str = "planned";
-/// The bytes of checking a URL.
-pub const DOMAINS: &str = "domains";
 /// Core numbers with a party for each vertex.
 pub const PARTIES: &str = "parties";
 /// The results of `make bench PARTS=load`.

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use silhouette_client::Mode;
 use silhouette_harness::cluster::Cluster;
 use silhouette_report::{
-    parts::{DETAILS, DOMAINS},
+    parts::DETAILS,
     report::{Bound, Report, Row, SetGoal},
 };
 
@@ -84,7 +84,7 @@ pub(crate) async fn measure_domains(report: &mut Report) -> Result<()> {
             let found = reader.get_many([key]).mode(Mode::Pir).await?;
             ensure!(found.matched[0].is_some(), "{key} is not listed");
             let kilobytes = (socket_bytes(publisher.node_id)? - before) / 1e3;
-            report.add(Row::new(DOMAINS, name, "KB", kilobytes).guard(Bound::AtMost(most)))?;
+            report.add(Row::new(DETAILS, name, "KB", kilobytes).guard(Bound::AtMost(most)))?;
         }
         publisher.cluster.passed();
     }
@@ -102,7 +102,7 @@ async fn measure_growth(report: &mut Report) -> Result<()> {
     let measures: [(_, _, SetGoal); 2] =
         [("processor time", "s", Row::ratio_target), ("peak memory", "MiB", Row::ratio_guard)];
     for ((what, unit, set_goal), (many, few)) in measures.into_iter().zip(pairs) {
-        let row = Row::new(DOMAINS, format!("the publisher's {what} for five million URLs"), unit, many);
+        let row = Row::new(DETAILS, format!("the publisher's {what} for five million URLs"), unit, many);
         report.add(set_goal(row.beside("that for 500,000", few), Bound::AtMost(12.0)))?;
     }
     Ok(())

@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result};
 use silhouette_harness::cluster::Cluster;
 use silhouette_lists::{ListCost, RoundLimits};
 use silhouette_report::{
-    parts::{DEFAULT_LIMITS, PLANNED},
+    parts::{DEFAULT_LIMITS, DETAILS},
     report::{Bound, Report, Row, grouped},
 };
 
@@ -89,12 +89,12 @@ fn add_plan(report: &mut Report, list: &str, cost: &ListCost, most_kilobytes: Op
     for (index, (what, hint_bytes)) in [("first check", cost.hint_bytes), ("further check", 0)].into_iter().enumerate()
     {
         let [sent, received] = [cost.query_bytes, hint_bytes + cost.answer_bytes].map(|bytes| bytes as f64 / 1e3);
-        let row = Traffic { sent, received }.row(PLANNED, name(what));
+        let row = Traffic { sent, received }.row(DETAILS, name(what));
         report.add(match most_kilobytes {
             Some(most) => row.guard(Bound::AtMost(most[index])),
             None => row,
         })?;
     }
-    let memory = Row::new(PLANNED, name("memory to serve"), "MB", cost.memory_bytes as f64 / 1e6);
+    let memory = Row::new(DETAILS, name("memory to serve"), "MB", cost.memory_bytes as f64 / 1e6);
     report.add(memory.noting(&format!("{} parts", cost.parts)))
 }

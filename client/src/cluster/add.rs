@@ -140,8 +140,9 @@ fn check(current: &Configuration, nodes: &[(Address, Identity)], replaces: Optio
 /// majority could grow, but the cluster would not tolerate more failures.
 pub(super) fn advice_to_replace(node: &Address, lost: MemberId) -> String {
     format!(
-        "{node} has the address of member {lost}, but not its disk; if that disk is lost, replace the member with this \
-         node: silhouettectl cluster add {node} --replaces {lost}"
+        "{node} has the address of member {lost}, but not its disk; if a majority of the disks is lost, see cluster \
+         recover --help; if only that disk is lost, replace the member with this node: \
+         silhouettectl cluster add {node} --replaces {lost}"
     )
 }
 
@@ -205,6 +206,7 @@ mod tests {
         let fresh = || [node(9, Uninitialised, None)];
         let refused = check(&three, &fresh(), None).expect_err("a fourth voter, of which one is dead");
         assert!(refused.to_string().ends_with("cluster add node-9:1 --replaces 2"), "{refused}");
+        assert!(refused.to_string().contains("cluster recover"), "replacing needs a majority: {refused}");
         check(&three, &fresh(), Some(id(2))).expect("it replaces the lost voter");
         assert_eq!(
             reason(check(&three, &fresh(), Some(id(3)))),

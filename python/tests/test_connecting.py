@@ -84,6 +84,8 @@ def test_wrong_settings_are_refused_at_once(tmp_path: Path, monkeypatch: pytest.
         connect([])
     with pytest.raises(InvalidArgumentError):
         connect("nowhere")
+    with pytest.raises(TypeError, match=r"endpoints are addresses.* not int"):
+        connect(7601)  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="did you mean 'token_file'"):
         connect(tokenfile="w0.token")  # type: ignore[call-arg]
     with pytest.raises(ValueError, match="timeout"):

@@ -86,6 +86,14 @@ def test_a_reader_with_keys_accepts_only_their_signatures(client: Client) -> Non
                 reader.get("a.example")
 
 
+def test_an_error_that_names_no_option_has_no_note_on_options(client: Client) -> None:
+    key, other = SigningKey.generate(), SigningKey.generate()
+    client.series("by-another").publish_hashed(["a.example"], keys="host", sign_with=other)
+    with pytest.raises(ListNotSignedError) as caught:
+        client.series("by-another", public_key=key.public_key).get("a.example")
+    assert not hasattr(caught.value, "__notes__")
+
+
 def test_an_expired_signature_is_refused(client: Client) -> None:
     key = SigningKey.generate()
     with pytest.warns(SilhouetteWarning, match="less than an hour"):

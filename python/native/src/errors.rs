@@ -96,7 +96,8 @@ fn client_exception<'py>(py: Python<'py>, error: &Error) -> PyResult<Bound<'py, 
             _ => "SilhouetteError",
         },
     };
-    let exception = create(py, "silhouette_client.errors", class, &error.to_string(), error.reason())?;
+    let message = error.to_string();
+    let exception = create(py, "silhouette_client.errors", class, &message, error.reason())?;
     exception.setattr("is_retryable", error.is_retryable())?;
     exception.setattr("request_id", error.request_id().map(|id| id.to_string()))?;
     if let Error::Refused(refusal) = error {
@@ -104,7 +105,10 @@ fn client_exception<'py>(py: Python<'py>, error: &Error) -> PyResult<Bound<'py, 
         exception.setattr("key", refusal.key())?;
     }
     match error.known_reason() {
-        Some(Reason::ListTooShort | Reason::ListNotSigned | Reason::SeriesMixed) => with_note_on_options(exception),
+        // Not every message with these reasons names an option.
+        Some(Reason::ListTooShort | Reason::ListNotSigned | Reason::SeriesMixed) if message.contains("--") => {
+            with_note_on_options(exception)
+        }
         _ => Ok(exception),
     }
 }

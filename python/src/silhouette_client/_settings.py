@@ -64,6 +64,8 @@ def endpoints(given: str | Iterable[str] | None, environment: Mapping[str, str])
     """Returns the client addresses of nodes; text may hold several, separated by commas."""
     if given is None:
         given = variable(environment, "ENDPOINTS") or DEFAULT_ENDPOINT
+    if not isinstance(given, Iterable):
+        raise TypeError(f"endpoints are addresses, such as a LocalNode's endpoint, not {type(given).__name__}")
     listed = given.split(",") if isinstance(given, str) else given
     return [endpoint.strip() for endpoint in listed if endpoint.strip()]
 

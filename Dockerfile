@@ -1,4 +1,4 @@
-# One image with all programs of Silhouette, and no shell: `docker build --tag silhouette:0.10.0 .`
+# One image with all programs of Silhouette, and no shell: `docker build --tag silhouette:0.11.0 .`
 # The legacy builder has to accept this file too, so it has no cache mounts.
 
 # Where the binaries are compiled, and where they run. The base needs a C library at least as new as the builder's;
@@ -47,7 +47,7 @@ CMD ["silhouette-server", "--data-dir", "/var/lib/silhouette"]
 
 # Last, because every commit changes them.
 ARG BASE
-ARG VERSION=0.10.0
+ARG VERSION=0.11.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Silhouette" \
       org.opencontainers.image.description="Private, fault-tolerant coordination and graph computation" \

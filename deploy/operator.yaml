@@ -17,7 +17,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   podSelector:
     matchLabels:
@@ -40,7 +40,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   maxUnavailable: 1
   # A pod that is not Ready does not block a drain.
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 # The operator's pods ask for a token, and no others get one.
 automountServiceAccountToken: false
 ---
@@ -72,7 +72,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
   annotations:
     argocd.argoproj.io/sync-options: Prune=false
     kustomize.toolkit.fluxcd.io/prune: disabled
@@ -228,7 +228,7 @@ spec:
                 properties:
                   name:
                     description: |-
-                      The image with its tag or digest, such as `registry.example/silhouette:0.10.0`. A change restarts the pods
+                      The image with its tag or digest, such as `registry.example/silhouette:0.11.0`. A change restarts the pods
                       one at a time.
                     maxLength: 512
                     minLength: 1
@@ -1967,7 +1967,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -2025,7 +2025,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -2050,7 +2050,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [silhouette.dev]
@@ -2066,7 +2066,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -2086,7 +2086,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -2106,7 +2106,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2126,7 +2126,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   # Headless, so that Prometheus scrapes every operator, including standbys.
   clusterIP: None
@@ -2149,7 +2149,7 @@ metadata:
     app.kubernetes.io/instance: silhouette-operator
     app.kubernetes.io/name: silhouette-operator
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: 0.10.0
+    app.kubernetes.io/version: 0.11.0
 spec:
   replicas: 2
   selector:
@@ -2169,7 +2169,7 @@ spec:
         app.kubernetes.io/instance: silhouette-operator
         app.kubernetes.io/name: silhouette-operator
         app.kubernetes.io/part-of: silhouette
-        app.kubernetes.io/version: 0.10.0
+        app.kubernetes.io/version: 0.11.0
     spec:
       serviceAccountName: "silhouette-operator"
       automountServiceAccountToken: true
@@ -2184,7 +2184,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: silhouette-operator
-          image: "silhouette:0.10.0"
+          image: "silhouette:0.11.0"
           imagePullPolicy: IfNotPresent
           command: [silhouette-operator]
           args:

@@ -3,8 +3,8 @@ name: silhouette-operator
 description: The operator for Silhouette clusters, with its custom resource definition
 type: application
 # The charts, the image and the programs have one version.
-version: 0.10.0
-appVersion: 0.10.0
+version: 0.11.0
+appVersion: 0.11.0
 kubeVersion: ">=1.33.0-0"
 keywords:
   - private information retrieval
@@ -18,7 +18,7 @@ annotations:
   artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/images: |
     - name: silhouette
-      image: silhouette:0.10.0
+      image: silhouette:0.11.0
   artifacthub.io/crds: |
     - kind: SilhouetteCluster
       version: v1alpha1
@@ -33,7 +33,7 @@ annotations:
       spec:
         replicas: 3
         image:
-          name: silhouette:0.10.0
+          name: silhouette:0.11.0
         storage:
           size: 20Gi
         tls:

@@ -7,7 +7,7 @@ metadata:
 spec:
   replicas: 1
   image:
-    name: silhouette:0.10.0
+    name: silhouette:0.11.0
   storage:
     size: 1Gi
   resources:

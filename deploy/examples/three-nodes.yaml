@@ -8,7 +8,7 @@ metadata:
 spec:
   replicas: 3
   image:
-    name: silhouette:0.10.0
+    name: silhouette:0.11.0
   storage:
     size: 1Gi
   resources:

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Joins images of different architectures into a manifest list: list.sh DESTINATION TAG...
 #
-# DESTINATION is one of skopeo's, such as docker://registry.example/silhouette:0.10.0 or oci-archive:silhouette.tar.
+# DESTINATION is one of skopeo's, such as docker://registry.example/silhouette:0.11.0 or oci-archive:silhouette.tar.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/common.sh"

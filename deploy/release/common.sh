@@ -5,7 +5,7 @@ checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 version=$(awk -F '"' '/^version = / { print $2; exit }' "$checkout/Cargo.toml")
 read -ra programs <"$checkout/deploy/programs"
 
-# The name of this system's archive and of the folder in it, such as silhouette-0.10.0-macos-aarch64.
+# The name of this system's archive and of the folder in it, such as silhouette-0.11.0-macos-aarch64.
 archive=silhouette-$version-$(uname -s | sed 's/Linux/linux/; s/Darwin/macos/')-$(uname -m | sed 's/arm64/aarch64/')
 
 scratch=$(mktemp -d)

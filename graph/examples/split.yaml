@@ -33,7 +33,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: split
-          image: silhouette:0.10.0
+          image: silhouette:0.11.0
           command: [silhouette-graph, split]
           args: [/graph/friends.txt, --vertices=/graph/people.txt, --workers=4, --to=/parts/friends, --budget=1]
           securityContext:

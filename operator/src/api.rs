@@ -363,7 +363,7 @@ impl RoundLimits {
 #[derive(KubeSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct ImageSection {
-    /// The image with its tag or digest, such as `registry.example/silhouette:0.10.0`. A change restarts the pods
+    /// The image with its tag or digest, such as `registry.example/silhouette:0.11.0`. A change restarts the pods
     /// one at a time.
     #[schemars(length(min = 1, max = 512))]
     #[x_kube(validation = (

@@ -10,7 +10,7 @@ use silhouette_operator::{api::SilhouetteCluster, observed::Child, resources::Ch
 /// A resource with these parts of a spec.
 fn cluster(parts: &Value) -> Result<SilhouetteCluster> {
     let mut spec = json!({
-        "image": { "name": "silhouette-server:0.10.0" },
+        "image": { "name": "silhouette-server:0.11.0" },
         "storage": { "size": "10Gi" },
         "tls": { "mode": "Disabled" },
     });

@@ -122,7 +122,7 @@ podMonitor:
     prometheus: main
 image:
   repository: registry.example:5000/silhouette
-  tag: 0.10.0
+  tag: 0.11.0
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
   pullPolicy: Always
   pullSecrets:

@@ -2,7 +2,7 @@
 replicas: 2
 image:
   repository: registry.example:5000/silhouette
-  tag: 0.10.0
+  tag: 0.11.0
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
   pullPolicy: Always
   pullSecrets:

@@ -164,7 +164,7 @@ spec:
                 properties:
                   name:
                     description: |-
-                      The image with its tag or digest, such as `registry.example/silhouette:0.10.0`. A change restarts the pods
+                      The image with its tag or digest, such as `registry.example/silhouette:0.11.0`. A change restarts the pods
                       one at a time.
                     maxLength: 512
                     minLength: 1

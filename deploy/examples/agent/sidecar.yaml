@@ -28,7 +28,7 @@ spec:
         - name: agent
           # This makes it a sidecar, which starts before the application and stops after it.
           restartPolicy: Always
-          image: silhouette:0.10.0
+          image: silhouette:0.11.0
           command: [silhouettectl]
           args:
             - agent

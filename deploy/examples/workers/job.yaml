@@ -21,7 +21,7 @@ spec:
       serviceAccountName: worker
       containers:
         - name: worker
-          image: silhouette:0.10.0
+          image: silhouette:0.11.0
           command: [silhouettectl]
           # Each index publishes its own file. A restarted pod publishes the same again, which changes nothing.
           args: [round, publish, graphs/levels-1, --worker, w$(JOB_COMPLETION_INDEX), --from, /parts/$(JOB_COMPLETION_INDEX).tsv]

@@ -27,7 +27,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: worker
-          image: silhouette:0.10.0
+          image: silhouette:0.11.0
           command: [silhouette-graph]
           args:
             - cores

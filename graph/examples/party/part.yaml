@@ -33,7 +33,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: part
-          image: silhouette:0.10.0
+          image: silhouette:0.11.0
           command: [silhouette-graph, part]
           args: [/graph/north.csv, --vertices=/graph/people.csv, --worker=north, --to=/parts/north.txt, --budget=2]
           securityContext:

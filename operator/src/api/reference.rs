@@ -21,7 +21,7 @@ metadata:
 spec:
   replicas: 3
   image:
-    name: registry.example/silhouette:0.10.0
+    name: registry.example/silhouette:0.11.0
   storage:
     size: 20Gi
   resources:

@@ -8,7 +8,7 @@ use super::Situation;
 use crate::ids::Ordinal;
 
 /// The major and minor version of the release before this one.
-const OLDEST_RELEASE: (u32, u32) = (0, 9);
+const OLDEST_RELEASE: (u32, u32) = (0, 10);
 
 impl Situation<'_> {
     /// The nodes that are too old, each with a sentence that says what to do.
@@ -53,7 +53,7 @@ mod tests {
     fn is_refused(demo: &Demo) -> bool {
         let conditions = Conditions::derive(&demo.desired, &demo.observed, &demo.plan());
         let stalled = conditions.get(ConditionKind::Stalled);
-        stalled.reason == "ImageTooOld" && stalled.message.contains("set image.name to an image of 0.9")
+        stalled.reason == "ImageTooOld" && stalled.message.contains("set image.name to an image of 0.10")
     }
 
     #[test]
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn versions_are_compared_as_numbers_and_unknown_ones_pass() {
-        for version in ["0.9.0", "0.9.1-rc.1", "0.10.0", "1.0.0", "nightly", ""] {
+        for version in ["0.10.0", "0.10.1-rc.1", "0.11.0", "0.100.0", "1.0.0", "nightly", ""] {
             assert!(!is_too_old(version), "{version}");
         }
     }
@@ -75,7 +75,7 @@ mod tests {
         demo.desired.storage_class = Some("fast".to_owned());
         demo.observed.set.as_mut().expect("it is there").claim_class = Some("fast".to_owned());
         assert!(demo.plan().next().is_none(), "{:?}", demo.lines());
-        assert!(demo.line("release-claim/demo-2").contains("this operator needs 0.9"));
+        assert!(demo.line("release-claim/demo-2").contains("this operator needs 0.10"));
     }
 
     #[test]

@@ -11,13 +11,13 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
 spec:
   replicas: 3
   image:
-    name: "silhouette:0.10.0"
+    name: "silhouette:0.11.0"
     pullPolicy: IfNotPresent
   storage:
     size: "20Gi"
@@ -46,9 +46,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -66,7 +66,7 @@ spec:
       type: RuntimeDefault
   initContainers:
     - name: start
-      image: "silhouette:0.10.0"
+      image: "silhouette:0.11.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -107,7 +107,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: publish
-      image: "silhouette:0.10.0"
+      image: "silhouette:0.11.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -144,7 +144,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: wait
-      image: "silhouette:0.10.0"
+      image: "silhouette:0.11.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -178,7 +178,7 @@ spec:
           drop: [ALL]
   containers:
     - name: look-up
-      image: "silhouette:0.10.0"
+      image: "silhouette:0.11.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:

@@ -12,9 +12,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
   annotations:
     example.org/owner: graphs
 automountServiceAccountToken: false
@@ -33,9 +33,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
   annotations:
     example.org/owner: graphs
 spec:
@@ -64,9 +64,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
   annotations:
     example.org/owner: graphs
 spec:
@@ -95,9 +95,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
   annotations:
     example.org/owner: graphs
     silhouette.dev/replace-member: "3"
@@ -105,7 +105,7 @@ spec:
   replicas: 5
   hibernated: true
   image:
-    name: "registry.example:5000/silhouette:0.10.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+    name: "registry.example:5000/silhouette:0.11.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
     pullPolicy: Always
     pullSecrets:
       - name: registry
@@ -386,9 +386,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
   annotations:
     example.org/owner: graphs
     helm.sh/hook: test
@@ -419,7 +419,7 @@ spec:
       tolerationSeconds: 300
   initContainers:
     - name: start
-      image: "registry.example:5000/silhouette:0.10.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      image: "registry.example:5000/silhouette:0.11.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [silhouettectl]
       args:
@@ -467,7 +467,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: publish
-      image: "registry.example:5000/silhouette:0.10.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      image: "registry.example:5000/silhouette:0.11.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [silhouettectl]
       args:
@@ -511,7 +511,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: wait
-      image: "registry.example:5000/silhouette:0.10.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      image: "registry.example:5000/silhouette:0.11.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [silhouettectl]
       args:
@@ -552,7 +552,7 @@ spec:
           drop: [ALL]
   containers:
     - name: look-up
-      image: "registry.example:5000/silhouette:0.10.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+      image: "registry.example:5000/silhouette:0.11.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
       imagePullPolicy: Always
       command: [silhouettectl]
       args:

@@ -11,9 +11,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
 automountServiceAccountToken: false
 ---
 # Source: silhouette-cluster/templates/autoscaler.yaml
@@ -27,9 +27,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
 spec:
   scaleTargetRef:
     apiVersion: apps/v1
@@ -56,9 +56,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
   annotations:
     cert-manager.io/cluster-issuer: public
     nginx.ingress.kubernetes.io/limit-burst-multiplier: "10"
@@ -93,9 +93,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
 spec:
   parentRefs:
     - name: public
@@ -119,13 +119,13 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
 spec:
   replicas: 3
   image:
-    name: "silhouette:0.10.0"
+    name: "silhouette:0.11.0"
     pullPolicy: IfNotPresent
   storage:
     size: "20Gi"
@@ -176,9 +176,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
 spec:
   parentRefs:
     - name: public
@@ -202,9 +202,9 @@ metadata:
     app.kubernetes.io/instance: "demo"
     app.kubernetes.io/component: cluster
     app.kubernetes.io/part-of: silhouette
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: silhouette-cluster-0.10.0
+    helm.sh/chart: silhouette-cluster-0.11.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -223,7 +223,7 @@ spec:
       type: RuntimeDefault
   initContainers:
     - name: start
-      image: "silhouette:0.10.0"
+      image: "silhouette:0.11.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -271,7 +271,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: publish
-      image: "silhouette:0.10.0"
+      image: "silhouette:0.11.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -315,7 +315,7 @@ spec:
         capabilities:
           drop: [ALL]
     - name: wait
-      image: "silhouette:0.10.0"
+      image: "silhouette:0.11.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:
@@ -356,7 +356,7 @@ spec:
           drop: [ALL]
   containers:
     - name: look-up
-      image: "silhouette:0.10.0"
+      image: "silhouette:0.11.0"
       imagePullPolicy: IfNotPresent
       command: [silhouettectl]
       args:

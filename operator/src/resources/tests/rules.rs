@@ -80,7 +80,7 @@ fn the_template_for_claims_never_changes() {
     let claims = |cluster: &_| set(&children(cluster), 3)["spec"]["volumeClaimTemplates"].clone();
     let before = cluster(FULL);
     let mut after = before.clone();
-    after.spec.image.name = "registry.example/silhouette-server:0.10.0".to_owned();
+    after.spec.image.name = "registry.example/silhouette-server:0.11.0".to_owned();
     after.spec.resources.memory = ByteQuantity::from("16Gi");
     after.spec.pod_template.0.clear();
     assert_ne!(objects(&before), objects(&after), "other fields change");
@@ -140,7 +140,7 @@ fn a_new_configuration_changes_the_object_and_the_template() {
 fn a_new_image_keeps_the_configuration() {
     let before = cluster(MINIMAL);
     let mut after = before.clone();
-    after.spec.image.name = "registry.example/silhouette-server:0.10.0".to_owned();
+    after.spec.image.name = "registry.example/silhouette-server:0.11.0".to_owned();
     assert_eq!(children(&before).name(Child::ConfigMap), children(&after).name(Child::ConfigMap));
 }
 

@@ -8,6 +8,5 @@ pub use silhouette_lists::{
 };
 #[doc(hidden)]
 pub use silhouette_lists::{
-    Compilation, Input, KeyFile, KeyLayout, Report, arrange, is_comment, is_html, is_title, read_file_with_progress,
-    read_keys, suggest_flags,
+    Compilation, Input, KeyFile, Layout, Report, arrange, is_html, read_file_with_progress, read_keys, suggest_flags,
 };

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 use crate::{
-    AddError, Allowlist, Columns, FileError, FileSummary, KeyKind, List, ListBuilder, ReadProgress, SpillError, Tally,
+    AddError, Allowlist, FileError, FileSummary, KeyKind, Layout, List, ListBuilder, ReadProgress, SpillError, Tally,
 };
 
 /// Puts inputs into the order in which they are read, with allowlists first, and gives each a title such as `source 2`.
@@ -99,16 +99,17 @@ impl Compilation {
     pub fn read_file(
         mut self,
         content: impl Read,
-        columns: Option<&Columns>,
+        layout: Layout<'_>,
         parse_value: impl Fn(&str) -> Result<Vec<u8>, String>,
         on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
     ) -> Result<Self, FileError> {
         let summary;
         if let Some(&Input { is_allowlist: true, is_downloaded, .. }) = self.current() {
             let allowlist = Allowlist { builder: self.builder, is_downloaded };
-            (Allowlist { builder: self.builder, .. }, summary) = allowlist.read_file(content, columns, on_progress)?;
+            (Allowlist { builder: self.builder, .. }, summary) =
+                allowlist.read_file_as(content, layout, on_progress)?;
         } else {
-            (self.builder, summary) = self.builder.read_file(content, columns, parse_value, on_progress)?;
+            (self.builder, summary) = self.builder.read_file_as(content, layout, parse_value, on_progress)?;
         }
         self.end_input(summary);
         Ok(self)

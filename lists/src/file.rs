@@ -31,12 +31,10 @@ pub use advice::suggest_flags;
 pub use document::is_html;
 use entries::{Entries, ParseValue, Role};
 pub use error::FileError;
-pub use key_file::{KeyFile, KeyLayout, read_keys};
-pub use line::is_comment;
+pub use key_file::{KeyFile, read_keys};
 use reading::read;
-pub use silhouette_table::Columns;
+pub use silhouette_table::{Columns, Layout};
 pub use silhouette_text::ReadProgress;
-pub use table::is_title;
 
 use crate::{Allowlist, FileSummary, KeyKind, List, ListBuilder, Tally};
 
@@ -78,13 +76,23 @@ impl ListBuilder {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn read_file(
-        mut self,
+        self,
         content: impl Read,
         columns: Option<&Columns>,
         parse_value: impl Fn(&str) -> Result<Vec<u8>, String>,
         on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
     ) -> Result<(Self, FileSummary), FileError> {
-        let summary = read(content, columns, Entries::new(&mut self, Role::Source, &parse_value), on_progress)?;
+        self.read_file_as(content, Layout { columns, ..Layout::default() }, parse_value, on_progress)
+    }
+
+    pub(crate) fn read_file_as(
+        mut self,
+        content: impl Read,
+        layout: Layout<'_>,
+        parse_value: impl Fn(&str) -> Result<Vec<u8>, String>,
+        on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
+    ) -> Result<(Self, FileSummary), FileError> {
+        let summary = read(content, layout, Entries::new(&mut self, Role::Source, &parse_value), on_progress)?;
         Ok((self, summary))
     }
 }
@@ -93,14 +101,23 @@ impl Allowlist {
     /// Exempts the keys of a file, which may have any form that a source has. A plain name exempts only itself. `@@||name^` and
     /// `*.name` also exempt all names below it, and `||name^$badfilter` cancels the entry for exactly that name.
     pub fn read_file(
-        mut self,
+        self,
         content: impl Read,
         columns: Option<&Columns>,
         on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
     ) -> Result<(Self, FileSummary), FileError> {
+        self.read_file_as(content, Layout { columns, ..Layout::default() }, on_progress)
+    }
+
+    pub(crate) fn read_file_as(
+        mut self,
+        content: impl Read,
+        layout: Layout<'_>,
+        on_progress: impl FnMut(ReadProgress) -> io::Result<()>,
+    ) -> Result<(Self, FileSummary), FileError> {
         let ignore_value: ParseValue<'_> = &|_| Ok(Vec::new());
         let entries = Entries::new(&mut self.builder, Role::Allowlist, ignore_value);
-        let mut summary = read(content, columns, entries, on_progress)?;
+        let mut summary = read(content, layout, entries, on_progress)?;
         self.builder.end_allowlist(&mut summary, self.is_downloaded);
         Ok((Self { is_downloaded: false, ..self }, summary))
     }
@@ -109,7 +126,8 @@ impl Allowlist {
 /// Reads a list file to its end. It may be gzipped or in UTF-16, and of any length. The reader needs no buffer.
 ///
 /// `columns` selects the keys, and optionally the values, of a table. `parse_value` converts the text of a value to
-/// bytes; an entry without a value gets an empty one. A file without entries gives an empty list.
+/// bytes; an entry without a value gets an empty one. A file without entries gives an empty list. If a file is refused
+/// because it can be read in two ways, parse it yourself, and [add](ListBuilder::add) its keys.
 ///
 /// ```
 /// use silhouette_lists::{KeyKind, read_file};

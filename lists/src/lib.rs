@@ -93,8 +93,8 @@ pub use draft::{PartDraft, Signing};
 pub use error::ListError;
 #[cfg(feature = "native")]
 pub use file::{
-    Columns, FileError, KeyFile, KeyLayout, ListFile, ReadProgress, is_comment, is_html, is_title, read_file,
-    read_file_with_progress, read_keys, suggest_flags,
+    Columns, FileError, KeyFile, Layout, ListFile, ReadProgress, is_html, read_file, read_file_with_progress,
+    read_keys, suggest_flags,
 };
 #[cfg(feature = "native")]
 pub use filling::Buckets;

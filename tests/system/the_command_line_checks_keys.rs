@@ -96,9 +96,10 @@ async fn logs_and_tables_give_their_recorded_answers() -> Result<()> {
                 first.code == 2 && is_right && followed.code == 0
             }
             "not unlisted" => first.code == 2,
-            "unlisted" => first.code == 2 && first.stderr.contains("has only hosts"),
+            "unlisted" => first.code == 0,
             "listed" => first.code == 8,
             "read quietly" => first.code == 0 && !first.stderr.contains("warning"),
+            "read, warn or refuse" => first.code == 2 && first.stderr.contains("prefix length"),
             _ => first.stderr.lines().any(|line| line.starts_with("warning") && line.contains(text("must_name"))),
         };
         ensure!(is_expected, "{name}: {first:?}");

@@ -73,6 +73,8 @@ async fn doubtful_input_is_refused_before_it_is_published() -> Result<()> {
         ("", "--pairs 0 or --from /dev/null"),
         ("\n", "--pairs 0 or --from /dev/null"),
         ("name,count\nvertex-1,300\n", "--header to skip the line, or --no-header"),
+        ("key,value\n", "--pairs 0 or --from /dev/null"),
+        ("{}\n", "--pairs 0 or --from /dev/null"),
         ("vertex 3,5\n", "--format csv"),
     ] {
         let refused = control.run_with_input(&publish, input).await?;

@@ -3,13 +3,13 @@
 //! Error messages give line and column, never the content. Line numbers are those of the original file, even if lines
 //! were skipped or corrected to read it.
 
-mod bare;
 mod download;
 mod error;
 mod format;
 mod items;
+mod json_size;
 mod jsonl;
-mod lines;
+mod odd_keys;
 mod parsing;
 mod problem;
 mod records;
@@ -17,7 +17,6 @@ mod secret_url;
 mod series_keys;
 mod source;
 mod table;
-mod titles;
 mod tsv;
 mod unhashed;
 mod url_file;
@@ -25,12 +24,12 @@ mod whole;
 
 pub(crate) use download::{Body, Download};
 pub(crate) use error::InputError;
-pub(crate) use format::Layout;
+pub(crate) use format::{Format, Layout};
 pub(crate) use parsing::{InputFile, KeysToFind, Publication};
 pub(crate) use secret_url::Secrets;
-pub(crate) use source::Source;
 #[cfg(test)]
-pub(crate) use whole::Content;
+pub(crate) use source::Content;
+pub(crate) use source::Source;
 pub(crate) use whole::{Capacity, EARLY_CHECK_BYTES, read_small_file};
 
 #[cfg(test)]

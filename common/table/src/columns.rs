@@ -2,7 +2,7 @@
 
 use std::{fmt, num::NonZeroUsize, str::FromStr};
 
-use crate::Row;
+use crate::row::Row;
 
 /// The column of a table's keys, and optionally that of its values.
 ///
@@ -21,7 +21,7 @@ pub enum Column {
     /// By its number, counting from 1.
     Number(NonZeroUsize),
     /// By its name.
-    Title(String),
+    Name(String),
 }
 
 /// A text does not name columns.
@@ -41,8 +41,8 @@ impl Columns {
     }
 
     /// Whether a column is selected by its name, which implies a header row.
-    pub fn have_titles(&self) -> bool {
-        self.iter().any(|column| matches!(column, Column::Title(_)))
+    pub fn have_names(&self) -> bool {
+        self.iter().any(|column| matches!(column, Column::Name(_)))
     }
 }
 
@@ -51,7 +51,7 @@ impl Column {
     pub fn position(&self, row: &Row<'_>) -> Option<usize> {
         match self {
             Self::Number(number) => (number.get() <= row.fields.len()).then(|| number.get() - 1),
-            Self::Title(title) => row.position(title),
+            Self::Name(name) => row.position(name),
         }
     }
 }
@@ -65,7 +65,7 @@ impl FromStr for Columns {
             text if text.bytes().all(|byte| byte.is_ascii_digit()) => {
                 text.parse().map(Column::Number).map_err(|_| ColumnsError)
             }
-            text => Ok(Column::Title(text.to_owned())),
+            text => Ok(Column::Name(text.to_owned())),
         };
         let (key, value) = text.split_once(',').map_or((text, None), |(key, value)| (key, Some(value)));
         Ok(Self { key: column(key)?, value: value.map(column).transpose()? })
@@ -76,7 +76,7 @@ impl fmt::Display for Column {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => number.fmt(f),
-            Self::Title(title) => write!(f, "{title:?}"),
+            Self::Name(name) => write!(f, "{name:?}"),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::{borrow::Cow, iter};
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 use silhouette_text::{first_line, lines};
 
-use crate::Row;
+use crate::row::Row;
 
 /// Four times the columns of a spreadsheet. Each field costs memory, even if it is empty.
 const MAX_FIELDS: usize = 1 << 16;
@@ -26,10 +26,12 @@ pub enum Separator {
     Blanks,
     /// Any run of blanks, so that the columns of a log have the numbers that `awk` gives them. Only URLs lose their quotes.
     LogBlanks,
+    /// Nothing: each line is one field, and quotes are ordinary characters.
+    Lines,
 }
 
 impl Separator {
-    /// For a table of one column: ASCII's unit separator, which files do not contain.
+    /// For a CSV file of one column: ASCII's unit separator, which files do not contain.
     pub const NONE: Self = Self::Mark(0x1f);
 
     /// Whether it is a run of blanks.
@@ -43,6 +45,7 @@ impl Separator {
             Self::Mark(mark) => mark as char,
             Self::PlainTabs => '\t',
             Self::Blanks | Self::LogBlanks => ' ',
+            Self::Lines => '\n',
         }
     }
 }
@@ -53,6 +56,9 @@ pub enum RowError {
     /// A quote is never closed, or only by the quote of a later row.
     #[error("a quoted field begins here and is never closed")]
     OpenQuote,
+    /// A quote has a backslash before it, and was taken for the end of its field.
+    #[error("a quote has a backslash before it; double it instead, in R with qmethod = \"double\"")]
+    EscapedQuote,
     /// The row has more fields than this.
     #[error("the row exceeds the limit of {0} fields")]
     TooWide(usize),
@@ -83,13 +89,27 @@ impl Splitter {
         self
     }
 
-    /// The row at the beginning of a text, which is in this line, and its length together with its line end.
-    pub fn row<'a>(&mut self, text: &'a str, line: usize) -> Result<(Row<'a>, usize), RowError> {
+    /// Reads the row at the beginning of a text into `row`, whose line must be set, and returns its length with its line end. After
+    /// an error, `row` has the first line as it is written, and the fields that were found.
+    pub fn read<'a>(&mut self, text: &'a str, row: &mut Row<'a>) -> Result<usize, RowError> {
         let (first, mut length) = first_line(text);
-        let (mut row, most) = (Row { line, fields: Vec::with_capacity(4), ..Row::default() }, self.max_fields + 1);
+        (row.written, row.line_breaks) = (first, 0);
+        row.fields.clear();
+        row.quoted.clear();
+        row.misquoted.clear();
+        let most = self.max_fields + 1;
         match self.separator {
-            Separator::Mark(mark) if first.contains('"') => length = self.read_with_quotes(text, mark, &mut row)?,
-            Separator::Blanks => row.fields.extend(words(first).take(most)),
+            Separator::Lines => row.fields.push(first.into()),
+            Separator::Mark(mark) if first.contains('"') => length = self.read_with_quotes(text, mark, row)?,
+            Separator::Blanks => {
+                for word in written_words(first).take(most) {
+                    if word.starts_with('"') && !word.matches('"').count().is_multiple_of(2) {
+                        return Err(RowError::OpenQuote);
+                    }
+                    note_quotes(row, word);
+                    row.fields.push(unquoted(word).unwrap_or(word.into()));
+                }
+            }
             Separator::LogBlanks => {
                 let field = |word| unquoted(word).filter(|url| url.contains("://")).unwrap_or(word.into());
                 row.fields.extend(first.split_whitespace().take(most).map(field));
@@ -101,23 +121,18 @@ impl Splitter {
                 row.fields.extend(first.split([separator.character()]).take(most).enumerate().map(field));
             }
         }
-        if row.fields.len() < most { Ok((row, length)) } else { Err(RowError::TooWide(self.max_fields)) }
+        if row.fields.len() < most { Ok(length) } else { Err(RowError::TooWide(self.max_fields)) }
     }
 
-    /// All rows of a text that begins in this line. A bad row is reported with its line, and costs only that line.
-    pub fn rows(mut self, mut text: &str, mut line: usize) -> impl Iterator<Item = Result<Row<'_>, (usize, RowError)>> {
-        iter::from_fn(move || {
-            let row = (!text.is_empty()).then(|| self.row(text, line).map_err(|error| (line, error)))?;
-            let (length, line_breaks) =
-                row.as_ref().map_or_else(|_| (first_line(text).1, 0), |(row, length)| (*length, row.line_breaks));
-            (text, line) = (&text[length..], line + line_breaks + 1);
-            Some(row.map(|(row, _)| row))
-        })
+    /// The row at the beginning of a text, or `None` if it is bad.
+    pub fn row<'a>(&mut self, text: &'a str, line: usize) -> Option<Row<'a>> {
+        let mut row = Row::in_line(line);
+        self.read(text, &mut row).is_ok().then_some(row)
     }
 
     /// Adds the fields of the first row, and returns its length.
     fn read_with_quotes<'a>(&mut self, text: &'a str, mark: u8, row: &mut Row<'a>) -> Result<usize, RowError> {
-        let (mut rest, mut long_fields) = (text, 0);
+        let (mut rest, mut long_fields, mut line_breaks) = (text, 0, 0);
         while row.fields.len() <= self.max_fields {
             let trimmed = rest.trim_start_matches(' ');
             // Some feeds, such as those of abuse.ch, put a blank before each quoted field.
@@ -127,19 +142,21 @@ impl Splitter {
                 rest = trimmed;
             }
             let (written, field) = self.field(rest, mark)?;
-            let is_misquoted = written.starts_with('"') && unquoted(written.trim_end()).is_none();
-            row.misquoted.extend(is_misquoted.then_some(row.fields.len()));
+            note_quotes(row, written);
             if first_line(written).0.len() < written.len() {
                 long_fields += 1;
-                if long_fields > MAX_LONG_FIELDS || is_misquoted {
+                if long_fields > MAX_LONG_FIELDS || row.misquoted.contains(&row.fields.len()) {
                     return Err(RowError::OpenQuote);
                 }
-                row.line_breaks += lines(written).count() - 1;
+                line_breaks += lines(written).count() - 1;
             }
             row.fields.push(field);
             rest = &rest[written.len()..];
             let Some(next) = rest.strip_prefix(char::from(mark)) else { break };
             rest = next;
+        }
+        if row.fields.len() <= self.max_fields {
+            (row.written, row.line_breaks) = (&text[..text.len() - rest.len()], line_breaks);
         }
         Ok(text.len() - rest.len() + first_line(rest).1)
     }
@@ -154,8 +171,13 @@ impl Splitter {
         parser.reset();
         let (mut read, mut length) = (0, 0);
         loop {
-            // A final line end shows whether the last quote is closed.
-            let input = if read < text.len() { &text.as_bytes()[read..] } else { b"\n" };
+            let input = match read {
+                // The parser drops a byte-order mark if its first input has all three bytes of it.
+                0 => &text.as_bytes()[..1],
+                _ if read < text.len() => &text.as_bytes()[read..],
+                // A final line end shows whether the last quote is closed.
+                _ => b"\n",
+            };
             let (result, consumed, produced) = parser.read_field(input, &mut self.buffer[length..]);
             (read, length) = (read + consumed, length + produced);
             match result {
@@ -171,6 +193,14 @@ impl Splitter {
     }
 }
 
+/// Records the quotes of the field that is added next.
+fn note_quotes(row: &mut Row<'_>, written: &str) {
+    if written.starts_with('"') {
+        row.quoted.push(row.fields.len());
+        row.misquoted.extend(unquoted(written.trim_end()).is_none().then_some(row.fields.len()));
+    }
+}
+
 /// The content of a field that is wholly in quotes, within which quotes are doubled; `None` for any other field.
 pub fn unquoted(field: &str) -> Option<Cow<'_, str>> {
     let inner = field.strip_prefix('"')?.strip_suffix('"')?;
@@ -182,6 +212,10 @@ pub fn unquoted(field: &str) -> Option<Cow<'_, str>> {
 
 /// The words of a line. A word in quotes may contain blanks, and quotes if they are doubled.
 pub fn words(line: &str) -> impl Iterator<Item = Cow<'_, str>> {
+    written_words(line).map(|word| unquoted(word).unwrap_or(word.into()))
+}
+
+fn written_words(line: &str) -> impl Iterator<Item = &str> {
     let mut rest = line;
     iter::from_fn(move || {
         rest = rest.trim_start();
@@ -192,7 +226,7 @@ pub fn words(line: &str) -> impl Iterator<Item = Cow<'_, str>> {
         };
         let word;
         (word, rest) = rest.split_at(rest.find(ends_word).unwrap_or(rest.len()));
-        (!word.is_empty()).then(|| unquoted(word).unwrap_or(word.into()))
+        (!word.is_empty()).then_some(word)
     })
 }
 
@@ -205,12 +239,29 @@ mod tests {
 
     const COMMAS: Separator = Separator::Mark(b',');
 
+    /// All rows of a text. A bad one costs only its line.
+    fn split(mut text: &str, separator: Separator) -> Vec<(Row<'_>, Option<RowError>)> {
+        let (mut splitter, mut rows, mut line) = (Splitter::new(separator), Vec::new(), 1);
+        while !text.is_empty() {
+            let mut row = Row::in_line(line);
+            let read = splitter.read(text, &mut row);
+            (text, line) = (&text[read.unwrap_or(first_line(text).1)..], line + row.line_breaks + 1);
+            rows.push((row, read.err()));
+        }
+        rows
+    }
+
     fn rows(text: &str, separator: Separator) -> Vec<String> {
-        let show = |row: Result<Row<'_>, _>| match row {
-            Ok(row) => format!("{}: {}", row.line, row.fields.join("/")),
-            Err((line, error)) => format!("{line}: {error:?}"),
+        let show = |(row, error): (Row<'_>, _)| match error {
+            None => format!("{}: {}", row.line, row.fields.join("/")),
+            Some(error) => format!("{}: {error:?}", row.line),
         };
-        Splitter::new(separator).rows(text, 1).map(show).collect()
+        split(text, separator).into_iter().map(show).collect()
+    }
+
+    #[test]
+    fn a_field_keeps_a_byte_order_mark() {
+        assert_eq!(rows("\"a\",\u{feff}\n\"b\",\u{feff}x\n", COMMAS), ["1: a/\u{feff}", "2: b/\u{feff}x"]);
     }
 
     #[test]
@@ -246,20 +297,18 @@ mod tests {
 
         #[test]
         fn what_the_csv_library_writes_is_read_back(
-            table in prop::collection::vec(prop::collection::vec("[a\u{e9}, \"\r\n]{0,80}", 3), 0..4),
+            table in prop::collection::vec(prop::collection::vec("[a\u{e9}\u{feff}, \"\r\n]{0,80}", 3), 0..4),
         ) {
             let mut writer = csv::Writer::from_writer(Vec::new());
             table.iter().try_for_each(|row| writer.write_record(row))?;
             let text = String::from_utf8(writer.into_inner()?)?;
-            let read: Vec<_> = Splitter::new(COMMAS).rows(&text, 1).flatten().map(|row| row.fields).collect();
+            let read: Vec<_> = split(&text, COMMAS).into_iter().map(|(row, _)| row.fields).collect();
             prop_assert_eq!(read, table);
         }
 
         #[test]
         fn any_text_gives_rows_in_ascending_lines(text in "[a\u{e9}\u{feff}, \"\r\n]{0,24}") {
-            let line = |row: Result<Row<'_>, _>| row.map_or_else(|(line, _)| line, |row| row.line);
-            let found: Vec<_> = Splitter::new(COMMAS).rows(&text, 1).map(line).collect();
-            prop_assert!(found.is_sorted_by(|one, next| one < next));
+            prop_assert!(split(&text, COMMAS).is_sorted_by(|(one, _), (next, _)| one.line < next.line));
         }
     }
 }

@@ -11,6 +11,7 @@
 //! A file that could be read in two ways is refused, or read with a [doubt](Reading::doubts).
 
 mod columns;
+mod content;
 mod doubts;
 mod ends;
 mod error;
@@ -25,8 +26,9 @@ pub use columns::{Columns, ColumnsError};
 pub(crate) use doubts::about_names;
 pub use error::EdgeListError;
 pub use layout::Shape;
+use silhouette_table::Layout;
 use silhouette_text::{SizeLimit, decode};
-pub(crate) use titles::{are_titles, is_vertex_word, simplified};
+pub(crate) use titles::is_vertex_word;
 
 use crate::{Vertices, input::table::Table};
 
@@ -133,7 +135,8 @@ impl EdgeList {
     }
 
     pub(crate) fn of_text(text: &str, hints: Hints<'_>) -> Read {
-        let table = Table::new(text);
+        let names = hints.columns.and_then(Columns::names);
+        let table = Table::new(text, Layout { columns: names.as_ref(), ..Layout::default() }, &content::Edges);
         let announced = formats::read(&table, hints.columns.is_some());
         let (graph, mut reading) = announced.unwrap_or_else(|| layout::read(&table, hints))?;
         // Declared vertices settle most of these, so they are raised when the edges are fitted to those.

@@ -6,13 +6,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use silhouette_table::{Content, Fit, Keys, Layout, MISQUOTED, RowKind, Sample, simplified};
 use silhouette_text::{DecodeError, SizeLimit, decode};
 
 use crate::{
     Vertices,
     input::{
-        edge_list::{are_titles, is_vertex_word, simplified},
-        table::{Row, SAMPLE_ROWS, Table, is_digits},
+        edge_list::is_vertex_word,
+        table::{Row, Table, is_digits},
     },
     vertices::{find_alike, number},
 };
@@ -168,30 +169,61 @@ impl Attribute<'_> {
     }
 }
 
+impl Content for Attribute<'_> {
+    fn keys(&self) -> Keys {
+        Keys::Names
+    }
+
+    /// Spaces belong to names, unless there must be groups, or every line has a second word that looks like a worker rather than a
+    /// surname.
+    fn fit(&self, sample: &Sample<'_>) -> Fit {
+        if !sample.separator.is_blank() || *self != Self::Worker {
+            return Fit::Possible;
+        }
+        let rows: Vec<_> = sample.rows().filter(|(kind, _)| *kind == RowKind::Data).map(|(_, row)| row).collect();
+        let seconds: HashSet<_> = rows.iter().map(|row| row.field(1)).collect();
+        let repeat =
+            seconds.len() * 2 <= rows.len() + 1 && !seconds.iter().any(|word| word.starts_with(char::is_uppercase));
+        let follow_ids = rows.iter().skip(1).all(|row| is_digits(row.field(0)) || row.field(0).contains('@'));
+        let are_titled = rows.iter().take(1).flat_map(|row| &row.fields).any(|title| self.has_title(title));
+        let follow_quotes = rows.iter().any(|row| row.written.starts_with('"') && row.fields.len() > 1);
+        let are_pairs = rows.iter().all(|row| row.fields.len() == 2);
+        let is_even = sample.evenness() == sample.first_rows.len();
+        Fit::only_if(follow_quotes || are_pairs && (repeat || follow_ids) || are_titled && is_even)
+    }
+
+    fn has_default_columns(&self, sample: &Sample<'_>, row: &silhouette_table::Row<'_>) -> bool {
+        // A first column whose values repeat cannot have the vertices.
+        let has_groups_first = || {
+            let groups: HashSet<_> = sample.first_rows.iter().map(|row| row.field(0)).collect();
+            *self != Self::Worker && is_vertex_word(row.field(1)) && groups.len() < sample.first_rows.len()
+        };
+        sample.first_row().is_some_and(|first| first.line == row.line)
+            && (row.fields.iter().any(|title| self.has_title(title))
+                || is_vertex_word(row.field(0))
+                || has_groups_first())
+    }
+}
+
 /// The name of each vertex of a list, with its attribute.
 pub(crate) fn read_entries(
     content: &[u8],
     attribute: Attribute<'_>,
 ) -> Result<Vec<(String, Option<String>)>, VertexListProblem> {
     let text = decode(content)?;
-    let table = Table::new(&text);
+    let table = Table::new(&text, Layout::default(), &attribute);
     if let Some((line, error)) = table.bad_row() {
         return Err(VertexListProblem::BadRow(line, error.to_string()));
     }
-    let mut rows = rows(&table, attribute);
-    if attribute != Attribute::Worker {
+    table.check(0).map_err(|error| VertexListProblem::BadRow(error.line, error.problem.to_string()))?;
+    let mut rows: Vec<_> = table.rows().collect();
+    if attribute != Attribute::Worker && table.header().is_none() {
         // An export may have notes above its table.
         rows.drain(..rows.iter().position(|row| row.fields.len() > 1).unwrap_or_default());
     }
-    let (first, below) = rows.split_first().ok_or(VertexListProblem::Empty)?;
-    let has_titles = first.fields.iter().any(|title| attribute.has_title(title)) || is_vertex_word(&first.fields[0]);
-    // A first column whose values repeat cannot have the vertices.
-    let has_groups_first = attribute != Attribute::Worker
-        && is_vertex_word(first.field(1))
-        && below.iter().map(|row| row.field(0)).collect::<HashSet<_>>().len() < below.len();
-    let (vertex, other) = if has_titles || has_groups_first || are_titles(first, &below[..below.len().min(SAMPLE_ROWS)])
-    {
-        attribute.columns(&rows.remove(0))?
+    let first = rows.first().ok_or(VertexListProblem::Empty)?;
+    let (vertex, other) = if let Some(header) = table.header() {
+        attribute.columns(&header)?
     } else if attribute == Attribute::Worker {
         (0, rows.iter().any(|row| row.fields.len() > 1).then_some(1))
     } else if attribute == Attribute::Group(None) && first.fields.len() == 2 {
@@ -203,6 +235,9 @@ pub(crate) fn read_entries(
     let (mut lines, mut entries) = (HashMap::new(), Vec::new());
     for row in &rows {
         let field = |column: usize| {
+            if row.misquoted.contains(&column) {
+                return Err(VertexListProblem::BadRow(row.line, MISQUOTED.to_owned()));
+            }
             let field = row.fields.get(column).filter(|field| !field.is_empty() && !field.contains(char::is_control));
             field.map(ToString::to_string).ok_or(VertexListProblem::Invalid(row.line))
         };
@@ -213,23 +248,7 @@ pub(crate) fn read_entries(
         }
         entries.push((name, other.map(field).transpose()?));
     }
-    if entries.is_empty() { Err(VertexListProblem::Empty) } else { Ok(entries) }
-}
-
-/// The rows of a list. Spaces belong to names, unless there must be groups, or every line has two words of which the
-/// second looks like a worker rather than a surname.
-fn rows<'a>(table: &Table<'a>, attribute: Attribute<'_>) -> Vec<Row<'a>> {
-    let rows: Vec<_> = table.rows().collect();
-    let seconds: HashSet<_> = rows.iter().filter_map(|row| row.fields.get(1)).collect();
-    let repeat =
-        seconds.len() * 2 <= rows.len() + 1 && !seconds.iter().any(|word| word.starts_with(char::is_uppercase));
-    let follow_ids = rows.iter().skip(1).all(|row| is_digits(&row.fields[0]) || row.fields[0].contains('@'));
-    let are_titled = rows.iter().take(1).flat_map(|row| &row.fields).any(|title| attribute.has_title(title));
-    let has_workers = rows.iter().all(|row| row.fields.len() == 2) && (repeat || follow_ids || are_titled);
-    if !table.is_spaced() || attribute != Attribute::Worker || has_workers || table.text.contains('"') {
-        return rows;
-    }
-    table.data_lines().filter_map(|(line, name)| Row::new(line, vec![name.trim().into()])).collect()
+    Ok(entries)
 }
 
 #[cfg(test)]
@@ -247,6 +266,7 @@ mod tests {
         for text in [
             "Jon Snow\nArya Stark\nBran\n",
             "name\r\nJon Snow\r\nArya Stark\r\nBran",
+            "Jon Snow\n\"Arya Stark\"\nBran\n",
             "Id,Label\nBran,B\nJon Snow,J\nArya Stark,A",
         ] {
             assert_eq!(read(text), (["Arya Stark", "Bran", "Jon Snow"].map(String::from).to_vec(), vec![]), "{text}");

@@ -17,7 +17,7 @@ use std::{
     path::Path,
 };
 
-use silhouette_table::words;
+use silhouette_table::{simplified, words};
 use silhouette_text::{SizeLimit, decode, lines};
 use tempfile::NamedTempFile;
 
@@ -25,7 +25,7 @@ use super::{Origin, Partition, PartitionError, error::unusable};
 use crate::{
     Columns, EdgeList, Name, Reading, Vertices,
     input::{
-        edge_list::{Hints, simplified},
+        edge_list::Hints,
         table::{FIRST_ROWS, is_digits},
     },
 };

@@ -237,6 +237,33 @@ fn declared_vertices_settle_doubts() {
     }
 }
 
+#[test]
+fn columns_are_not_guessed_if_more_than_two_have_vertices() {
+    for prefix in ["p", ""] {
+        let declared = Vertices::of_names((1..=20).map(|vertex| format!("{prefix}{vertex}")));
+        let rows = lines(|edge, one, other| format!("{prefix}{},{prefix}{one},{prefix}{other}", edge * 3 % 20 + 1));
+        let file = format!("name,friend1,friend2\n{rows}");
+        let read = |columns| EdgeList::parse_own(file.as_bytes(), columns, &declared);
+        assert!(matches!(read(None), Err(EdgeListError::UnknownColumns(_))), "{file}");
+        assert!(read(Some(&"name,friend1".parse().expect("two columns"))).is_ok());
+        // Numbers are vertices only if they are declared.
+        assert_eq!(EdgeList::parse(file.as_bytes()).is_ok(), prefix.is_empty());
+    }
+}
+
+#[test]
+fn a_further_column_of_zeros_and_ones_raises_no_doubt() {
+    for (header, prefix) in
+        [("Source,Target", "p"), ("Source,Target", ""), ("person1,person2", ""), ("husband,wife", "p")]
+    {
+        let declared = Vertices::of_names((0..=20).map(|vertex| format!("{prefix}{vertex}")));
+        let rows = lines(|edge, one, other| format!("{prefix}{one},{prefix}{other},{}", edge % 3 % 2));
+        let (_, reading) =
+            EdgeList::parse_own(format!("{header},Married\n{rows}").as_bytes(), None, &declared).expect(header);
+        assert_eq!((reading.source, reading.doubts), (format!("columns {}", header.replace(',', " and ")), Vec::new()));
+    }
+}
+
 fn sample(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples").join(name)
 }

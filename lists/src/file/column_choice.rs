@@ -9,7 +9,7 @@ use silhouette_table::Row;
 
 use super::{
     line,
-    table::{Table, is_sink},
+    table::{KeyTable, is_sink},
 };
 use crate::KeyKind;
 
@@ -19,8 +19,8 @@ const MIN_LOG_COLUMNS: usize = 6;
 const LOG_ROWS_PER_KEY: usize = 5;
 /// Top-level domains that are in use, although no registry has them.
 const UNREGISTERED_DOMAINS: [&str; 8] = ["corp", "example", "home", "internal", "invalid", "lan", "local", "test"];
-/// Parts of the titles that columns of keys have.
-const KEY_TITLES: [&str; 7] = ["domain", "host", "indicator", "ioc", "query", "uri", "url"];
+/// Parts of the names that columns of keys have.
+const KEY_NAMES: [&str; 7] = ["domain", "host", "indicator", "ioc", "query", "uri", "url"];
 /// What logs write for a missing field.
 const PLACEHOLDERS: [&str; 2] = ["-", "\"-\""];
 
@@ -30,7 +30,7 @@ struct Rank {
     /// `None` unless it has URLs, in a table where those beat names.
     wanted_urls: Option<UrlClass>,
     usual_host: HostClass,
-    title: TitleClass,
+    name: NameClass,
     /// A feed's links to its own reports all have the same host.
     has_several_hosts: bool,
     position: Reverse<usize>,
@@ -53,19 +53,19 @@ enum HostClass {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum TitleClass {
-    /// The title of a column that only describes a row, such as its referrer, its client or the title of its page.
+enum NameClass {
+    /// The name of a column that only describes a row, such as its referrer, its client or the title of its page.
     Detail,
     Other,
     Key,
 }
 
-impl Table<'_> {
+impl KeyTable<'_> {
     /// The column, from 0, that most likely has the keys. `None` unless some column is full of hosts or hashes.
     pub(super) fn key_column(&self) -> Option<usize> {
-        let titles = self.commented_titles();
+        let names = self.commented_row();
         let candidates = (0..self.width).filter(|index| self.is_full_of_keys(*index));
-        candidates.filter_map(|index| self.rank(index, titles.as_ref())).max().map(|rank| rank.position.0)
+        candidates.filter_map(|index| self.rank(index, names.as_ref())).max().map(|rank| rank.position.0)
     }
 
     /// Whether hosts or hashes are the usual fields of a column.
@@ -80,11 +80,13 @@ impl Table<'_> {
         self.fields_in(index).filter(|field| self.is_typical(field) && !is_sink(field))
     }
 
-    /// The trimmed fields of a column in the sample, apart from the first row of several, which may have titles.
+    /// The trimmed fields of a column in the sample, apart from the first row of several, which may be a header row.
     fn fields_in(&self, index: usize) -> impl Iterator<Item = &str> {
-        let titles = self.first_row().map_or(0, |first| first.line);
-        let below = self.sample.iter().position(|row| row.line > titles);
-        self.sample[below.unwrap_or(0)..].iter().map(move |row| row.fields.get(index).map_or("", |field| field.trim()))
+        let header = self.first_row().map_or(0, |first| first.line);
+        let below = self.first_rows.iter().position(|row| row.line > header);
+        self.first_rows[below.unwrap_or(0)..]
+            .iter()
+            .map(move |row| row.fields.get(index).map_or("", |field| field.trim()))
     }
 
     /// Whether the rows are the lines of a log, which are split at blanks.
@@ -104,29 +106,29 @@ impl Table<'_> {
     }
 
     /// `None` if the column has no key.
-    fn rank(&self, index: usize, commented_titles: Option<&Row<'_>>) -> Option<Rank> {
+    fn rank(&self, index: usize, commented_names: Option<&Row<'_>>) -> Option<Rank> {
         let keys: Vec<_> = self.keys_in(index).map(|key| (key, self.host_of(key))).collect();
         let mut classes: Vec<_> = keys.iter().map(|(key, host)| self.class_of(key, host)).collect();
         classes.sort_unstable();
         let usual_host = *classes.get(classes.len() / 2)?;
 
-        let titles =
-            [self.first_row().filter(|first| !first.fields.iter().any(|it| self.is_typical(it))), commented_titles];
-        let title = titles.into_iter().flatten().find_map(|titles| titles.fields.get(index));
-        let mut title = title.map_or(TitleClass::Other, |title| TitleClass::of(&title.to_lowercase()));
-        if title == TitleClass::Other && self.has_referrers(index) {
-            title = TitleClass::Detail;
+        let headers =
+            [self.first_row().filter(|first| !first.fields.iter().any(|it| self.is_typical(it))), commented_names];
+        let name = headers.into_iter().flatten().find_map(|header| header.fields.get(index));
+        let mut name = name.map_or(NameClass::Other, |name| NameClass::of(&name.to_lowercase()));
+        if name == NameClass::Other && self.has_referrers(index) {
+            name = NameClass::Detail;
         }
         // A proxy logs a tunnel as `name:443`.
         let urls = keys.iter().filter(|(key, _)| key.contains([':', '/'])).count();
-        let has_urls = usual_host == HostClass::NameOrUrl && urls * 2 > keys.len() && title != TitleClass::Detail;
+        let has_urls = usual_host == HostClass::NameOrUrl && urls * 2 > keys.len() && name != NameClass::Detail;
         let has_wanted_urls = has_urls && (self.kind == KeyKind::Url || self.is_log());
         let url_class =
             if keys.iter().any(|(key, _)| key.contains('/')) { UrlClass::Whole } else { UrlClass::NamesWithPorts };
         Some(Rank {
             wanted_urls: has_wanted_urls.then_some(url_class),
             usual_host,
-            title,
+            name,
             has_several_hosts: keys.iter().any(|(_, host)| *host != keys[0].1),
             position: Reverse(index),
         })
@@ -135,7 +137,7 @@ impl Table<'_> {
     /// Whether most keys of a column are URLs that lack the path in their row.
     fn has_referrers(&self, index: usize) -> bool {
         let is_referrer = |row: &&Row<'_>| has_other_path(row, row.field(index));
-        self.sample.iter().filter(is_referrer).count() * 2 > self.keys_in(index).count()
+        self.first_rows.iter().filter(is_referrer).count() * 2 > self.keys_in(index).count()
     }
 
     /// A hash or a range of addresses stands for itself.
@@ -166,11 +168,11 @@ fn has_other_path(row: &Row<'_>, url: &str) -> bool {
     url.contains("://") && paths().next().is_some() && paths().all(|path| !url.contains(path))
 }
 
-impl TitleClass {
-    fn of(title: &str) -> Self {
-        if ["client", "refer", "title"].iter().any(|part| title.contains(part)) {
+impl NameClass {
+    fn of(name: &str) -> Self {
+        if ["client", "refer", "title"].iter().any(|part| name.contains(part)) {
             Self::Detail
-        } else if KEY_TITLES.iter().any(|part| title.contains(part)) {
+        } else if KEY_NAMES.iter().any(|part| name.contains(part)) {
             Self::Key
         } else {
             Self::Other

@@ -195,7 +195,9 @@ impl<'a> Entries<'a> {
             return Ok(());
         }
         self.add_normal(key, key.as_bytes(), Forms::PLAIN, value)?;
-        if key.trim().len() < key.len() {
+        if self.read.count == 1 && silhouette_table::is_comment(key) {
+            self.note(Finding::Comment, source);
+        } else if key.trim().len() < key.len() {
             self.note(Finding::Blanks, source);
         } else if key.starts_with("http://") || key.starts_with("https://") {
             self.note(Finding::UrlAsText, source);
@@ -255,8 +257,8 @@ impl<'a> Entries<'a> {
         self.findings.note(finding, source);
     }
 
-    pub(super) fn warn(&mut self, warning: Option<String>) {
-        self.warnings.extend(warning);
+    pub(super) fn warn(&mut self, warning: String) {
+        self.warnings.push(warning);
     }
 
     pub(super) fn finish(mut self) -> Result<FileSummary, FileError> {

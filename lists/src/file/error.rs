@@ -2,11 +2,12 @@
 
 use std::io;
 
+use silhouette_table::TableError;
 use silhouette_text::DecodeError;
 
 use crate::{KeyKind, SpillError};
 
-/// Why a file cannot be read as a list. Messages name the flags `--keys` and `--column`.
+/// Why a file cannot be read as a list. Messages name the flags of `silhouettectl series publish`.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum FileError {
@@ -86,6 +87,22 @@ pub enum FileError {
     /// The file is a table, and no column was selected. The text describes the table.
     #[error("this is {0}")]
     NeedsColumn(String),
+    /// Each line would be a key of text, but seems to be more. The text describes the file.
+    #[error("this looks like {0}, or give --format lines if each whole line is a key")]
+    NotLines(String),
+    /// The table's separator, quoting or header row is unclear.
+    #[error(transparent)]
+    Unclear(#[from] TableError),
+    /// Only one address of each range would be listed.
+    #[error(
+        "{evidence}, but only one address of each would be listed; to list only those, give --format csv, and for whole ranges, {remedy}"
+    )]
+    PartialRanges {
+        /// What shows that there are ranges.
+        evidence: String,
+        /// How to list them whole.
+        remedy: String,
+    },
     /// The table has no such column, or several.
     #[error("cannot select the column {column}: the file is {table}")]
     NoColumn {
@@ -95,10 +112,7 @@ pub enum FileError {
         table: String,
     },
     /// The part of the file that should show its columns has no row.
-    #[error(
-        "the file's beginning has no whole row that shows its columns; close any open quote, remove long comments above the table, \
-         and keep rows below 65,536 fields"
-    )]
+    #[error("the file's beginning has no whole row that shows its columns; remove long comments above the table")]
     NoRows,
     /// A quoted field has no end.
     #[error("line {line}: a quote is never closed; check that the download is complete")]
@@ -114,7 +128,7 @@ pub enum FileError {
         /// Why not.
         problem: &'static str,
     },
-    /// A file of keys to look up can be read in several ways. The text says how to choose one.
+    /// A file can be read in several ways. The text says how to choose one.
     #[error("{0}")]
     Ambiguous(&'static str),
     /// A value is not of the declared type.

@@ -34,6 +34,8 @@ pub(super) enum Finding {
     NotUtf8,
     LongLine,
     OpenQuote,
+    Misquoted,
+    UnevenWords,
     NotAString,
     InvalidValue,
     LongValue,
@@ -60,7 +62,8 @@ pub(super) enum Finding {
     UrlAsText,
     Wallet,
     OtherLength,
-    Titles,
+    Comment,
+    CommentedRow,
     UnevenRow,
     LongRow,
     SplitAtBlanks,
@@ -103,11 +106,13 @@ impl Findings {
 
 impl Finding {
     /// What makes a row bad. Such a row is skipped, unless there are many.
-    pub(super) const OF_BAD_ROWS: [Self; 7] = [
+    pub(super) const OF_BAD_ROWS: [Self; 9] = [
         Self::Invalid,
         Self::NotUtf8,
         Self::LongLine,
         Self::OpenQuote,
+        Self::Misquoted,
+        Self::UnevenWords,
         Self::NotAString,
         Self::InvalidValue,
         Self::LongValue,
@@ -127,6 +132,10 @@ impl Finding {
             Self::ValueNotUtf8 => "listed without its value, which is not valid UTF-8; save the file as UTF-8",
             Self::LongLine => "skipped, since the line is longer than 1 MiB, or has over 65,536 fields",
             Self::OpenQuote => "skipped, since a quote is never closed",
+            Self::Misquoted => "skipped, since a field goes on after its closing quote; double the quotes within it",
+            Self::UnevenWords => {
+                "skipped, since the line has more or fewer words than most; separate the columns with tabs"
+            }
             Self::NotAString => "skipped, since this item is not a valid string",
             Self::InvalidValue => "skipped, since its value does not fit --value-type",
             Self::LongValue => {
@@ -176,8 +185,11 @@ impl Finding {
                  begin with 0x or bc1 in lower case, both in the file and in lookups"
             }
             Self::OtherLength => "the key differs in length from the first one",
-            Self::Titles => {
-                "this looks like a column name, but is read as a key; to skip it, pass that name to --column"
+            Self::Comment => {
+                "this looks like a comment, but is read as a key; remove it, or use another kind of --keys"
+            }
+            Self::CommentedRow => {
+                "the row begins like a comment, but has a key, which is listed; to leave it out, begin it with `# `"
             }
             Self::UnevenRow => "the row has a different number of fields than most, so its columns may be shifted",
             Self::LongRow => "a quoted field continues in the next line; if a quote is missing, rows are lost",

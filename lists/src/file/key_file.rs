@@ -9,7 +9,9 @@
 
 use std::fmt;
 
-use silhouette_table::{Columns, MISQUOTED, Row, Separator, declared_separator, unquoted};
+use silhouette_table::{
+    Columns, Format, Layout, MISQUOTED, Problem, QuotedLines, Row, RowKind, Separator, Table, is_column_name, unquoted,
+};
 use silhouette_text::{DecodeError, MAX_LINE_BYTES, TextReader, first_line};
 
 use super::{
@@ -19,13 +21,12 @@ use super::{
     json,
     key::{is_key, page_of},
     line,
-    selection::{RowKind, Selection},
-    table::{Table, is_comment, is_title},
+    reading::skip_stated_header,
+    selection::{MissedPaths, RowRole, Selection, other_fields},
+    table::{KeyTable, detect, keys_of},
 };
 use crate::KeyKind;
 
-const TABLE: &str = "this looks like a table; select the keys with --column and a column's name or number, or give --format lines if \
-                     each whole line is a key";
 const QUOTES: &str =
     "the text is in quotes; give --format csv to remove them, or --format lines if they are part of the keys";
 const ONLY_HOSTS: &str = "the selected column has only hosts, so the pages in these rows would not be checked; select a column of \
@@ -42,26 +43,6 @@ const UNUSUAL_ROW: &str = "this row is above the column names; move or remove it
 const SPACE: &str =
     "the URL has a space, after which other text may begin; write spaces in URLs as %20, or give --format lines";
 const URL_APART: &str = "a part of the URL may be in another column; write whole URLs to a file first";
-
-/// What a reader has said about the form of a file.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy)]
-pub enum KeyLayout<'a> {
-    /// The keys are in this column of a table.
-    Column(&'a Columns),
-    /// Each line should be a key.
-    Lines {
-        /// Whether the first line is a title.
-        has_title: bool,
-        /// Whether this is a CSV file, in which quotes around a text are not a part of it.
-        is_csv: bool,
-    },
-    /// Each line is a key, whatever it contains.
-    WholeLines {
-        /// Whether the first line is a title.
-        has_title: bool,
-    },
-}
 
 /// The keys of a file, in their order and with their repeats, and the rows that should have had one.
 #[doc(hidden)]
@@ -83,82 +64,76 @@ impl fmt::Debug for KeyFile {
 
 /// Reads the keys to look up in a list of this kind. JSON is refused with [`FileError::JsonColumn`] or [`FileError::JsonObjects`].
 #[doc(hidden)]
-pub fn read_keys(content: &[u8], kind: KeyKind, layout: KeyLayout<'_>) -> Result<KeyFile, FileError> {
+pub fn read_keys(content: &[u8], kind: KeyKind, layout: Layout<'_>) -> Result<KeyFile, FileError> {
     let mut text = TextReader::new(content, |_| Ok(()))?;
     let beginning = text.peek()?.to_owned();
-    let is_column = matches!(layout, KeyLayout::Column(_));
     match refuse_documents(&beginning) {
-        _ if matches!(layout, KeyLayout::WholeLines { .. }) => {}
+        _ if layout.format == Some(Format::Lines) => {}
         // A single row may well contain a word such as "error".
         Ok(()) | Err(FileError::ErrorMessage(_)) if json::is_array(&beginning, text.has_read_all()) => {
             return Err(FileError::JsonColumn);
         }
         Err(error @ FileError::JsonObjects) => return Err(error),
-        Err(error @ (FileError::Html | FileError::Xml)) if is_column => return Err(error),
+        Err(error @ (FileError::Html | FileError::Xml)) if layout.columns.is_some() => return Err(error),
         _ => {}
     }
-    let mut keys = Keys { table: &Table::detect(&beginning, kind), file: KeyFile::default() };
-    match layout {
-        KeyLayout::Column(columns) => keys.read_column(columns, &mut text)?,
-        KeyLayout::Lines { has_title, .. } | KeyLayout::WholeLines { has_title } => {
-            if let KeyLayout::Lines { is_csv, .. } = layout {
-                keys.refuse_ambiguous_lines(&beginning, has_title, is_csv)?;
-            }
-            keys.read_lines(&mut text, has_title, layout)?;
+    // A publisher may take a separator for a part of each URL, but a reader would then miss the URL before it.
+    let table = match layout.columns {
+        None if kind != KeyKind::Text => Table::new(&beginning, layout, &keys_of(kind)),
+        _ => detect(&beginning, kind, layout),
+    };
+    let mut keys = Keys { table: KeyTable { kind, sample: &table }, file: KeyFile::default() };
+    if layout.columns.is_none() {
+        keys.check_lines(&table)?;
+    }
+    if layout.columns.is_some() || kind == KeyKind::Text && table.separator == Separator::NONE {
+        let describe = || format!("a table of {}", silhouette_text::counted(table.width, "column", "columns"));
+        if table.first_rows.is_empty() && layout.columns.is_some() && !beginning.trim().is_empty() {
+            return Err(FileError::NoRows);
         }
+        let key_column = layout.columns.map(|columns| Columns { value: None, ..columns.clone() });
+        keys.read_column(&Selection::of(&table, kind, key_column.as_ref(), describe)?, layout, &mut text)?;
+    } else {
+        skip_stated_header(&table, layout, &mut text)?;
+        keys.read_lines(&mut text, layout)?;
     }
     Ok(keys.file)
 }
 
 /// The keys of a file so far.
 struct Keys<'a> {
-    table: &'a Table<'a>,
+    table: KeyTable<'a>,
     file: KeyFile,
 }
 
 impl Keys<'_> {
-    fn refuse_ambiguous_lines(&self, beginning: &str, has_title: bool, is_csv: bool) -> Result<(), FileError> {
-        let kind = self.table.kind;
-        let is_table = |table: &silhouette_table::Table<'_>| {
-            let rows = &table.sample[..];
-            let captions = rows.iter().take_while(|row| row.fields.len() == 1).count();
-            // A line without the separator shows that it belongs to the keys, unless that line is a caption or a footer.
-            let is_plain_key = |(index, row): (usize, &Row<'_>)| {
-                let is_key =
-                    if kind == KeyKind::Text { index >= captions } else { self.table.is_typical(row.field(0)) };
-                row.fields.len() == 1 && (is_key || has_title && index == 0)
-            };
-            // A single key may have a comma, but empty fields after it are a spreadsheet's.
-            let has_empty_columns = |row: &Row<'_>| row.fields.last().is_some_and(|field| field.is_empty());
-            (rows.len() > 1 || table.separator.character() == '\t' || rows.iter().any(has_empty_columns))
-                && !rows.iter().enumerate().any(is_plain_key)
-        };
-        let readings = silhouette_table::Table::readings(beginning, b"|,;\t", |line| is_comment(kind, line));
-        if readings.iter().any(is_table) || is_log_of_text(self.table) {
-            return Err(FileError::Ambiguous(TABLE));
+    /// Fails if the lines may be more than keys.
+    fn check_lines(&self, table: &Table<'_>) -> Result<(), FileError> {
+        // A single key may have a comma or a space, but empty fields after it are a spreadsheet's.
+        let is_plain = |line: &str| !line.contains(['\t', '"']) && !line.ends_with([',', ';', '|']);
+        let is_single_key = matches!(&table.first_rows[..], [row] if is_plain(row.written));
+        // A host without the separator shows that it belongs to the others. Blanks are judged line by line.
+        let is_plain_key = |row: &Row<'_>| row.fields.len() == 1 && self.table.is_typical(row.field(0));
+        let are_hosts_or_hashes = self.table.kind != KeyKind::Text
+            && (table.width == 1 || table.separator.is_blank() || table.first_rows.iter().any(is_plain_key));
+        match table.check_lines() {
+            _ if are_hosts_or_hashes => Ok(()),
+            Err(error) if is_single_key && error.problem == Problem::Columns => Ok(()),
+            checked => Ok(checked?),
         }
-        let mut lines = line::significant_lines(beginning).peekable();
-        if kind == KeyKind::Text && !is_csv && lines.peek().is_some() && lines.all(|line| unquoted(line).is_some()) {
-            return Err(FileError::Ambiguous(QUOTES));
-        }
-        Ok(())
     }
 
     /// Reads a key from each line that is not blank. Comments count as keys, since `//a.example/` is a URL.
-    fn read_lines(
-        &mut self,
-        text: &mut TextReader<'_>,
-        mut has_title: bool,
-        layout: KeyLayout<'_>,
-    ) -> Result<(), FileError> {
-        let is_whole = matches!(layout, KeyLayout::WholeLines { .. });
-        let may_be_quoted = self.table.kind != KeyKind::Text || matches!(layout, KeyLayout::Lines { is_csv: true, .. });
+    fn read_lines(&mut self, text: &mut TextReader<'_>, layout: Layout<'_>) -> Result<(), FileError> {
+        let (is_whole, is_text) = (layout.format == Some(Format::Lines), self.table.kind == KeyKind::Text);
+        let mut quotes = QuotedLines::default();
         while !text.peek()?.is_empty() {
             let (line, has_replaced, (content, length)) = (text.line(), text.has_replaced(), first_line(text.peek()?));
             if length > MAX_LINE_BYTES {
                 self.file.bad_rows.push((line, DecodeError::LongLine { line }.into()));
-            } else if !content.trim().is_empty() && !std::mem::take(&mut has_title) {
-                let quoted = unquoted(content.trim()).filter(|_| may_be_quoted);
+            } else if !content.trim().is_empty() {
+                quotes.add(line, content);
+                let quoted = unquoted(content.trim()).filter(|_| !is_text);
                 let is_added = self.add(line, quoted.as_deref().unwrap_or(content), has_replaced);
                 if is_added && !is_whole && quoted.is_none() {
                     if self.may_end_at_space(content.trim()) {
@@ -170,7 +145,7 @@ impl Keys<'_> {
             }
             text.skip_line()?;
         }
-        Ok(())
+        if is_text && !is_whole { Ok(quotes.check()?) } else { Ok(()) }
     }
 
     /// Whether a URL may be followed by a title. A later slash or the extension of a file shows that the path goes on.
@@ -182,45 +157,36 @@ impl Keys<'_> {
         self.table.kind == KeyKind::Url && url.rsplit_once(' ').is_some_and(|(_, last)| !goes_on(last))
     }
 
-    fn read_column(&mut self, columns: &Columns, text: &mut TextReader<'_>) -> Result<(), FileError> {
-        let table = self.table;
-        let describe = || format!("a table of {}", silhouette_text::counted(table.width, "column", "columns"));
-        let Some(selection) = Selection::of(table, &Columns { value: None, ..columns.clone() }, describe)? else {
-            return if text.peek()?.trim().is_empty() { Ok(()) } else { Err(FileError::NoRows) };
-        };
-        if declared_separator(table.comments).is_some() {
-            text.skip_line()?;
-        }
-        let (mut has_pages, mut has_paths_elsewhere) = (false, false);
-        let is_even = table.evenness() * 5 >= table.sample.len() * 4;
-        selection.for_each_row(text, |row, kind, has_replaced| {
-            let (line, key) = (row.line, row.field(selection.key));
-            let bad_rows = &mut self.file.bad_rows;
-            match kind {
-                _ if is_skipped(&selection, columns, row, kind) => {}
-                RowKind::AboveTitles => self.reject(line, UNUSUAL_ROW),
-                RowKind::CutOff | RowKind::Bad(Finding::OpenQuote) => {
-                    bad_rows.push((line, FileError::OpenQuote { line }));
+    fn read_column(
+        &mut self,
+        selection: &Selection<'_>,
+        layout: Layout<'_>,
+        text: &mut TextReader<'_>,
+    ) -> Result<(), FileError> {
+        let (table, mut paths) = (self.table, MissedPaths::default());
+        let is_even = table.evenness() * 5 >= table.first_rows.len() * 4;
+        selection.for_each_row(text, |row, role, has_replaced| {
+            let (line, bad_rows) = (row.line, &mut self.file.bad_rows);
+            match role {
+                RowRole::Other(kind) if is_skipped(selection, layout, row, kind) => {}
+                RowRole::Other(RowKind::Caption) => self.reject(line, UNUSUAL_ROW),
+                RowRole::CutOff | RowRole::Bad(Finding::OpenQuote) => {
+                    bad_rows.push((line, FileError::OpenQuote { line }))
                 }
-                RowKind::Bad(Finding::LongLine) => bad_rows.push((line, DecodeError::LongLine { line }.into())),
-                RowKind::Bad(_) => self.reject(line, NO_KEY),
-                _ if is_shifted(&selection, row, is_even) => self.reject(line, UNEVEN),
+                RowRole::Bad(Finding::LongLine) => bad_rows.push((line, DecodeError::LongLine { line }.into())),
+                RowRole::Bad(Finding::Misquoted) => self.reject(line, MISQUOTED),
+                RowRole::Bad(_) => self.reject(line, NO_KEY),
+                _ if is_shifted(selection, row, is_even) => self.reject(line, UNEVEN),
                 _ => {
-                    if self.add(line, key, has_replaced) {
-                        if table.kind == KeyKind::Url && !has_pages {
-                            has_pages = !page_of(key.trim()).is_empty();
-                            has_paths_elsewhere |= other_fields(row, selection.key).any(may_have_path);
-                        }
+                    if self.add(line, row.field(selection.key), has_replaced) {
+                        paths.add(table.kind, row, selection.key);
                         self.check_row(row, selection.key);
                     }
                 }
             }
             Ok(())
         })?;
-        if !has_pages && has_paths_elsewhere {
-            return Err(FileError::Ambiguous(ONLY_HOSTS));
-        }
-        Ok(())
+        if paths.are_missed() { Err(FileError::Ambiguous(ONLY_HOSTS)) } else { Ok(()) }
     }
 
     /// Notes if there may be more to check in a row than its key.
@@ -274,34 +240,20 @@ impl Keys<'_> {
     }
 }
 
-/// Whether all lines of text have the same number of words, and most have both a name and a number or time. Neither people's names
-/// nor phone numbers look like that.
-fn is_log_of_text(table: &Table<'_>) -> bool {
-    let has_word = |row: &Row<'_>, begins: fn(char) -> bool| row.fields.iter().any(|word| word.starts_with(begins));
-    let is_even =
-        table.separator == Separator::Blanks && table.sample.len() > 1 && table.evenness() == table.sample.len();
-    is_even && table.most(|row| has_word(row, char::is_alphabetic) && has_word(row, char::is_numeric))
-}
-
-/// Whether a row is surely not meant to have a key.
-fn is_skipped(selection: &Selection<'_>, columns: &Columns, row: &Row<'_>, kind: RowKind) -> bool {
-    let (table, key) = (selection.table, row.field(selection.key));
+/// Whether a row that is not data is surely not meant to have a key.
+fn is_skipped(selection: &Selection<'_>, layout: Layout<'_>, row: &Row<'_>, kind: RowKind) -> bool {
+    let key = row.field(selection.key);
     match kind {
-        RowKind::Blank => true,
-        // A row may begin like a comment, as the ticket `#8` does.
-        RowKind::Comment => !table.is_typical(key) || row.fields.len() < table.width,
-        RowKind::AboveTitles => !row.fields.iter().any(|field| table.is_typical(field)),
-        // Titles that were only guessed may be a row with a malformed key.
-        RowKind::Titles => {
-            columns.have_titles()
-                || is_title(key)
+        RowKind::Comment => !selection.has_key(row),
+        RowKind::Caption => !row.fields.iter().any(|field| selection.table.is_typical(field)),
+        // A header row that was only guessed may be a row with a malformed key.
+        RowKind::Header => {
+            layout.has_header == Some(true)
+                || layout.columns.is_some_and(Columns::have_names)
+                || is_column_name(key)
                 || !key.contains(|character| matches!(character, '.' | ':' | '/' | '0'..='9'))
         }
-        // Joined tables repeat their titles.
-        RowKind::Entry => {
-            table.width > 1 && selection.titles.as_ref().is_some_and(|titles| titles.fields == row.fields)
-        }
-        RowKind::Bad(_) | RowKind::CutOff => false,
+        _ => true,
     }
 }
 
@@ -310,9 +262,7 @@ fn is_skipped(selection: &Selection<'_>, columns: &Columns, row: &Row<'_>, kind:
 fn is_shifted(selection: &Selection<'_>, row: &Row<'_>, is_even: bool) -> bool {
     let (table, width) = (selection.table, row.fields.len());
     if table.separator != Separator::LogBlanks {
-        let exceeds_titles =
-            selection.titles.as_ref().is_some_and(|it| width > it.fields.len() && !row.has_width(it.fields.len()));
-        return width != table.width || exceeds_titles;
+        return width != table.width;
     }
     // The rows of a log vary after the key, such as in the names of browsers.
     let blanks = |row: &Row<'_>| quoted_blanks(row, selection.key);
@@ -329,16 +279,6 @@ fn quoted_blanks(row: &Row<'_>, column: usize) -> usize {
         Some(*is_open)
     });
     is_open.filter(|is_open| *is_open).count()
-}
-
-fn other_fields<'r>(row: &'r Row<'_>, column: usize) -> impl Iterator<Item = &'r str> {
-    (0..row.fields.len()).filter(move |other| *other != column).map(|other| row.field(other).trim_matches([' ', '"']))
-}
-
-/// Whether a field has a slash, and is neither a date nor the URL of a whole site.
-fn may_have_path(field: &str) -> bool {
-    let is_date = field.starts_with(|first: char| first.is_ascii_digit()) && field.matches('/').count() == 2;
-    if field.contains("://") { !page_of(field).is_empty() } else { field.contains('/') && !is_date }
 }
 
 fn is_query(field: &str) -> bool {

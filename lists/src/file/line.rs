@@ -160,7 +160,7 @@ pub(super) fn is_number(text: &str) -> bool {
 }
 
 /// Whether a text begins with the mark of a comment.
-pub fn is_comment(text: &str) -> bool {
+pub(super) fn is_comment(text: &str) -> bool {
     matches!(text.as_bytes(), [b'#' | b'!' | b';', ..] | [b'/', b'/', ..])
 }
 

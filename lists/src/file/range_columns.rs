@@ -7,7 +7,10 @@ use std::net::Ipv4Addr;
 
 use silhouette_table::Row;
 
-use super::table::{Table, joined};
+use super::{
+    error::FileError,
+    table::{KeyTable, joined},
+};
 use crate::{KeyKind, ranges::Range};
 
 /// Only this many columns are searched.
@@ -33,7 +36,7 @@ struct Evidence {
 }
 
 pub(super) struct RangeColumns<'a> {
-    table: &'a Table<'a>,
+    table: KeyTable<'a>,
     key: usize,
     /// Whether the column after the keys completes them to ranges.
     pub(super) has_ranges: bool,
@@ -45,9 +48,10 @@ pub(super) struct RangeColumns<'a> {
 }
 
 impl<'a> RangeColumns<'a> {
-    pub(super) fn of(table: &'a Table<'a>, key: usize) -> Self {
+    pub(super) fn of(table: KeyTable<'a>, key: usize) -> Self {
         let is_netmask = |field: &str| field.trim().parse().is_ok_and(|mask: Ipv4Addr| mask.octets()[0] == u8::MAX);
-        let ends = table.sample.iter().filter_map(|row| row.fields.get(key + 1)).filter(|end| table.is_typical(end));
+        let ends =
+            table.first_rows.iter().filter_map(|row| row.fields.get(key + 1)).filter(|end| table.is_typical(end));
         let has_ranges = table.kind == KeyKind::Ip && table.has_ranges_at(key);
         let has_netmasks = ends.clone().filter(|end| is_netmask(end)).count() * 2 > ends.count();
         let searched = if table.kind == KeyKind::Ip && !has_ranges { table.width.min(MAX_COLUMNS) } else { 0 };
@@ -87,28 +91,36 @@ impl<'a> RangeColumns<'a> {
         joined(row, self.key, mark)
     }
 
-    /// A warning if only one address of each range seems to have been read.
-    pub(super) fn warning(&self) -> Option<String> {
-        let mut starts = [self.key, self.key.saturating_sub(1)].into_iter().filter(|_| !self.has_ranges);
-        if let Some(start) = starts.find(|index| self.table.has_ranges_at(*index)) {
-            return Some(format!(
-                "columns {} and {} look like the ends of ranges, but only one address of each is read; for whole ranges, use \
-                 --keys ip --column {0}",
-                start + 1,
-                start + 2
-            ));
-        }
-        let found = self.evidence.iter().find(|evidence| evidence.is_convincing(self.rows))?;
+    /// Fails if the keys are one end of ranges whose other end is not read.
+    pub(super) fn check_ends(&self) -> Result<(), FileError> {
+        let has_addresses = self.table.most(|row| Range::parse(row.field(self.key).trim()).is_some());
+        let mut starts =
+            [self.key, self.key.saturating_sub(1)].into_iter().filter(|_| !self.has_ranges && has_addresses);
+        let Some(start) = starts.find(|index| self.table.has_ranges_at(*index)) else { return Ok(()) };
+        let (first, last) = (start + 1, start + 2);
+        Err(FileError::PartialRanges {
+            evidence: format!("columns {first} and {last} look like the ends of ranges"),
+            remedy: format!("use --keys ip --column {first}"),
+        })
+    }
+
+    /// Fails if the rows have shown that another column completes the keys to ranges.
+    pub(super) fn check_beside_keys(&self) -> Result<(), FileError> {
+        let Some(found) = self.evidence.iter().find(|evidence| evidence.is_convincing(self.rows)) else {
+            return Ok(());
+        };
         let (first, other) = (self.key + 1, found.column + 1);
         let (what, program) = found.meaning.description_and_awk_program();
         let separator = match self.table.separator.character() {
             ' ' => String::new(),
             mark => format!("-F '{}' ", mark.escape_default()),
         };
-        Some(format!(
-            "column {other} looks like {what} of a range, but only the first address of each is read; for whole ranges, publish \
-             the output of `awk {separator}'{{ gsub(/[\"\\r]/, \"\"); a = ${first}; b = ${other} }} {program}' FILE`"
-        ))
+        Err(FileError::PartialRanges {
+            evidence: format!("column {other} looks like {what} of a range"),
+            remedy: format!(
+                "publish the output of `awk {separator}'{{ gsub(/[\"\\r]/, \"\"); a = ${first}; b = ${other} }} {program}' FILE`"
+            ),
+        })
     }
 }
 

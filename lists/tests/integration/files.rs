@@ -13,8 +13,11 @@ use silhouette_fuzz::{config, disturbed, within};
 use silhouette_lists::{
     Columns, FileError, KeyKind,
     KeyKind::{Domain, Hex, Host, Text},
-    ListFile, is_html, read_file, read_file_with_progress, suggest_flags,
+    Layout, ListFile, is_html, read_file, read_file_with_progress, suggest_flags,
 };
+use silhouette_table::Format;
+
+use crate::outcome::read_as;
 
 const HOSTS: &str = "# Blocked\n127.0.0.1 localhost localhost.localdomain\n255.255.255.255 broadcasthost\n\
                      ::1 ip6-localhost ip6-loopback\nfe80::1%lo0 localhost\n0.0.0.0 0.0.0.0\n\n\
@@ -192,6 +195,7 @@ fn a_table_needs_a_column_that_it_has() {
     assert_refused(FEED, Domain, "1", "(2 invalid, 0 valid)");
     assert_refused("1,a.example\n2,b.example\n", Host, "", "--column 2");
     assert_refused("http://a.example/,x\nhttp://b.example/,y\n", Host, "", "--column 1");
+    assert_refused("192.0.2.0/29,one\n192.0.2.8/29,two\n", Host, "1", "use --keys ip");
     assert_refused("x\ta.example\ny\tb.example\n", Host, "", "--column 2");
     assert_refused("url,url\na,b\n", Text, "url", "cannot select");
     assert_refused("[\"a\"]", Text, "1", "omit --column");
@@ -206,7 +210,10 @@ fn a_table_needs_a_column_that_it_has() {
 
 #[test]
 fn rows_that_may_be_misread_give_a_warning_or_an_error() {
-    assert_read("term,hits\na,1\nb,2\n", Text, "1", &["term", "a", "b"], &["looks like a column name"]);
+    assert_refused("term,hits\na,1\nb,2\n", Text, "1", "looks like column names");
+    assert_read("n,url\n#1,a.example\n2,b.example\n# 3,c.example\n", Host, "url", &AB, &["begins like a comment"]);
+    assert_read("name,n\n\"12\\\" pizza\",1\na,2\nb,3\n", Text, "name", &["a", "b"], &["after its closing quote"]);
+    assert_read("\"name\" \"n\"\n\"1\" \"a\" 5\n\"2\" \"b\" 7\n", Text, "name", &["a", "b"], &["split at spaces"]);
     assert_read("url,n\na,1\nb,c,2\n", Text, "url", &["a", "b"], &["line 3 (\"b\"): the row has a different number"]);
     assert_read("n,url\n1,a\n2,b\n3,\n", Text, "url", &["a", "b"], &["line 4 (\"3,\"): skipped"]);
     assert_read("url,n\na,\"1\nb,2\"\nc,3\n", Text, "url", &["a", "c"], &["rows are lost"]);
@@ -226,21 +233,26 @@ fn the_count_of_a_hash_is_its_value_unless_the_column_is_selected() {
 }
 
 #[test]
-fn text_is_the_whole_line_with_a_warning_if_that_is_unlikely() {
+fn text_is_the_whole_line_and_is_refused_if_that_is_unlikely() {
     let words = ["[word]", "#hash", "two words", "com,ma", "say \"hi\"", "tab\there", "// x"];
     assert_read(&words.join("\n\n"), Text, "", &words, &[]);
     assert_read("[\"a\\nb\", 17]", Text, "", &["a\nb", "17"], &[]);
-    for (lines, warning) in [
+    for (lines, cause) in [
         (["id,word", "1,a"], "the columns \"id\", \"word\""),
         (["a   1", "b   2"], "a table"),
         (["0.0.0.0 a.example", "0.0.0.0 b.example"], "a hosts file"),
-        (["email", "a"], "--column email"),
-        (["# A list", "a"], "looks like a comment"),
-        (["\"a\"", "\"b\""], "--column 1"),
-        (["a", "b "], "line 2 (\"b \"): the key begins or ends with a space"),
+        (["email", "a"], "looks like column names"),
+        (["\"a\"", "\"b\""], "in quotes"),
+        (["Bo", "\"Alder, Ann\""], "line 2: the text is in quotes"),
+        (["a ", "b "], "most keys begin or end with a space"),
     ] {
-        assert_read(&lines.join("\n"), Text, "", &lines, &[warning]);
+        assert_refused(lines.join("\n"), Text, "", cause);
+        let whole = read_as(Text, &lines.join("\n"), Layout { format: Some(Format::Lines), ..Layout::default() });
+        assert!(lines.iter().all(|line| whole.has(line)), "{lines:?}");
     }
+    assert_read("# A list\na", Text, "", &["# A list", "a"], &["looks like a comment"]);
+    assert_read("a\nb ", Text, "", &["a", "b "], &["line 2 (\"b \"): the key begins or ends with a space"]);
+    assert_refused(format!("{}\"Alder, Ann\"\n", long_file("", "\n")), Text, "", "line 4001: the text is in quotes");
 }
 
 /// The lines of a file of 16 MB, which has 4,000 keys of 4,000 digits between `before` and `after`.

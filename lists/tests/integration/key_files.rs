@@ -2,18 +2,17 @@
 
 use proptest::{prelude::*, sample::select};
 use silhouette_fuzz::config;
-use silhouette_lists::{KeyFile, KeyKind, KeyLayout, read_keys};
+use silhouette_lists::{KeyFile, KeyKind, Layout, read_keys};
+use silhouette_table::Format;
 
 use crate::outcome::try_read;
 
-const LINES: KeyLayout<'_> = KeyLayout::Lines { has_title: false, is_csv: false };
-const CSV: KeyLayout<'_> = KeyLayout::Lines { has_title: false, is_csv: true };
 const MAP: &str = "https://maps.example/@52.5,13.4";
 
 /// Reads a column, or whole lines if that is empty.
 fn read(text: &str, kind: KeyKind, column: &str) -> Result<KeyFile, String> {
     let columns = column.parse().ok();
-    read_keys(text.as_bytes(), kind, columns.as_ref().map_or(LINES, KeyLayout::Column))
+    read_keys(text.as_bytes(), kind, Layout { columns: columns.as_ref(), ..Layout::default() })
         .map_err(|error| error.to_string())
 }
 
@@ -97,8 +96,8 @@ fn a_row_whose_key_may_not_be_whole_is_reported_and_its_neighbours_are_read() {
 
 #[test]
 fn a_column_is_measured_against_its_titles() {
-    let file = read(&table("id,url\n", &[&format!("%,{MAP}")]), KeyKind::Url, "url").expect("it is a table");
-    assert_eq!((file.keys.len(), file.bad_rows.len()), (0, 6));
+    let refusal = read(&table("id,url\n", &[&format!("%,{MAP}")]), KeyKind::Url, "url").expect_err("each URL is cut");
+    assert!(refusal.contains("more fields than the header row"), "{refusal}");
 }
 
 #[test]
@@ -118,8 +117,11 @@ fn sound_files_are_read_without_a_message() {
         let file = read(&text, kind, column).expect(&text);
         assert_eq!((problems(&file), file.keys.last().map(|(_, key)| key.as_str())), (vec![], Some(last)), "{text:?}");
     }
-    let whole =
-        read_keys(b"name\r\nAlder, Ann\r\nBirch, Bo\r\n", KeyKind::Text, KeyLayout::WholeLines { has_title: true });
+    let whole = read_keys(
+        b"name\r\nAlder, Ann\r\nBirch, Bo\r\n",
+        KeyKind::Text,
+        Layout { format: Some(Format::Lines), has_header: Some(true), ..Layout::default() },
+    );
     assert_eq!(whole.expect("they are lines").keys, [(2, "Alder, Ann".to_owned()), (3, "Birch, Bo".to_owned())]);
 }
 
@@ -163,6 +165,14 @@ fn publishers_are_advised_the_column_that_has_the_keys() {
         let text = table(titles, rows);
         for kind in [KeyKind::Url, KeyKind::Domain] {
             let refusal = try_read(kind, b"", &[(text.as_bytes(), "")]).err().expect(&text).to_string();
+            if kind == KeyKind::Url && titles == ZEEK {
+                let of_hosts = try_read(kind, b"", &[(text.as_bytes(), "host")]).err().expect(&text).to_string();
+                assert!(
+                    advised_column(&refusal).is_none() && of_hosts.contains("whole sites would be listed"),
+                    "{refusal}"
+                );
+                continue;
+            }
             let column = advised_column(&refusal).expect(&refusal);
             let published = try_read(kind, b"", &[(text.as_bytes(), column)]).expect(&text);
             assert!(matches!(published.list.vartime_find(b"s1.example/a"), Ok(Some(_))), "{refusal}\n{text}");
@@ -228,16 +238,16 @@ proptest! {
     #[test]
     fn every_key_of_a_published_file_is_listed_unless_a_problem_is_reported(
         (kind, text, first_line) in any_file(),
-        layout in select(vec![LINES, CSV]),
+        is_named_csv: bool,
     ) {
         let publish = |column: &str| try_read(kind, b"", &[(text.as_bytes(), column)]).map_err(|error| error.to_string());
         let refusal = publish("").err().unwrap_or_default();
         let column = advised_column(&refusal).unwrap_or_default();
         let Ok(published) = publish(column) else { return Ok(()) };
-        // A publisher takes the quotes around a text for a part of it.
-        let layout = if kind == KeyKind::Text { LINES } else { layout };
+        // This publisher does not know the name of its file, which decides whether quotes are a part of a text.
+        let is_named_csv = is_named_csv && kind != KeyKind::Text;
         let columns = column.parse().ok();
-        let Ok(file) = read_keys(text.as_bytes(), kind, columns.as_ref().map_or(layout, KeyLayout::Column)) else {
+        let Ok(file) = read_keys(text.as_bytes(), kind, Layout { is_named_csv, columns: columns.as_ref(), ..Layout::default() }) else {
             return Ok(());
         };
         let is_skipped = |line| published.warnings.iter().any(|warning| warning.contains(&format!("line {line} ")));

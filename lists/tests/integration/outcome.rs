@@ -1,7 +1,7 @@
 //! Reads files as a publisher does, and checks the verdicts and warnings of the result.
 
 use silhouette_fuzz::next_seed;
-use silhouette_lists::{Allowlist, Columns, FileError, KeyKind, List};
+use silhouette_lists::{Allowlist, Columns, Compilation, FileError, Input, KeyKind, Layout, List};
 
 pub(crate) struct Outcome {
     pub(crate) list: List,
@@ -26,6 +26,15 @@ pub(crate) fn try_read(kind: KeyKind, allowlist: &[u8], sources: &[(&[u8], &str)
 
 pub(crate) fn read(kind: KeyKind, content: &str) -> Outcome {
     allowing(kind, content, "")
+}
+
+/// Reads a source about which the publisher has stated more than its columns.
+pub(crate) fn read_as(kind: KeyKind, content: &str, layout: Layout<'_>) -> Outcome {
+    let input = Input { name: "source".into(), identity: "source".into(), is_allowlist: false, is_downloaded: false };
+    let compilation = Compilation::new(kind, vec![input]).expect("there is randomness");
+    let read = compilation.read_file(content.as_bytes(), layout, |value| Ok(value.into()), |_| Ok(()));
+    let (list, report) = read.expect(content).finish().expect("the list is short");
+    Outcome { list, warnings: report.warnings }
 }
 
 pub(crate) fn allowing(kind: KeyKind, content: &str, allowlist: &str) -> Outcome {

@@ -5,10 +5,11 @@ use std::{fs, process::Command};
 use silhouette_lists::{
     Compilation, Input,
     KeyKind::{Domain, Hex, Host, Ip, Url},
-    Report,
+    Layout, Report,
 };
+use silhouette_table::Format;
 
-use crate::outcome::{allowing, read, table, try_read};
+use crate::outcome::{allowing, read, read_as, table, try_read};
 
 /// Lines in which `%` stands for their number.
 fn numbered(line: &str, count: usize) -> String {
@@ -77,7 +78,8 @@ fn compile(files: &[(&str, &str)]) -> Report {
     };
     let mut compilation = Compilation::new(Domain, files.iter().map(input).collect()).expect("there is randomness");
     for (name, content) in files {
-        compilation = compilation.read_file(content.as_bytes(), None, |_| Ok(Vec::new()), |_| Ok(())).expect(name);
+        compilation =
+            compilation.read_file(content.as_bytes(), Layout::default(), |_| Ok(Vec::new()), |_| Ok(())).expect(name);
     }
     compilation.finish().expect("the list is short").1
 }
@@ -119,8 +121,11 @@ fn a_column_that_completes_ranges_gets_a_command_that_reads_them() {
         ("last,first\n\"192.0.2.127\",192.0.2.0\n198.51.102.255,198.51.100.0\n2001:db8::ff,2001:db8::\n", "first"),
     ] {
         fs::write(folder.path().join("FILE"), rows).expect("it can be written");
-        let warnings = table(Ip, rows, column).warnings.concat();
-        let command = warnings.split('`').nth(1).expect(rows);
+        let refusal = try_read(Ip, b"", &[(rows.as_bytes(), column)]).err().expect(rows).to_string();
+        let columns = column.parse().ok();
+        let insisting = Layout { format: Some(Format::Csv), columns: columns.as_ref(), ..Layout::default() };
+        read_as(Ip, rows, insisting).lists("192.0.2.0", "192.0.2.1").warns(&[]);
+        let command = refusal.split('`').nth(1).expect(rows);
         let output = Command::new("sh").args(["-c", command]).current_dir(&folder).output().expect("there is a shell");
         let ranges = String::from_utf8_lossy(&output.stdout);
         read(Ip, &ranges).lists("192.0.2.127 198.51.102.255 2001:db8::9", "192.0.2.128 198.51.104.0").warns(&[]);

@@ -190,7 +190,8 @@ fn a_table_of_ranges_gets_advice_that_reads_whole_ranges() {
     ] {
         assert!(refusal(Host, rows).ends_with(&format!("--keys ip --column {column}")), "{}", refusal(Host, rows));
         assert!(refusal(Ip, rows).ends_with(&format!("with --column {column}")), "{}", refusal(Ip, rows));
-        table(Host, rows, column).warns(&["for whole ranges, use --keys ip --column"]);
+        let partial = try_read(Host, b"", &[(rows.as_bytes(), column)]).err().expect(rows).to_string();
+        assert!(partial.contains("for whole ranges, use --keys ip --column"), "{partial}");
         table(Ip, rows, column).lists("192.0.2.77", "192.0.2.128").warns(&[]);
     }
     let hit = table(Ip, "192.0.2.0,192.0.2.127,Amber\n", "1,3").list.vartime_find(b"192.0.2.9").expect("an address");

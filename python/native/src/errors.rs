@@ -67,7 +67,8 @@ impl Failure {
 
 /// Adds a note for a message that names the command line's options for lists.
 fn with_note_on_options(exception: Bound<'_, PyAny>) -> PyResult<Bound<'_, PyAny>> {
-    let note = "In Python, options are keyword arguments: --min-keys 5 is min_keys=5, and each --from is a Source.";
+    let note = "In Python, options are keyword arguments: --min-keys 5 is min_keys=5, and each --from is a Source. In place of \
+                --format and --no-header, read the file yourself, and pass its keys; in place of --header, name the column.";
     exception.call_method1("add_note", (note,))?;
     Ok(exception)
 }

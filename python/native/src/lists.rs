@@ -1,6 +1,9 @@
 //! The entries of hashed lists, and the keys that sign them.
 
-use std::io::{self, Cursor, Read};
+use std::{
+    io::{self, Cursor, Read},
+    path::PathBuf,
+};
 
 use pyo3::{
     exceptions::{PyTypeError, PyValueError},
@@ -10,7 +13,7 @@ use pyo3::{
 };
 use silhouette_client::{
     Error, ValueType,
-    lists::{self, Columns, Compilation, FileError, FileSummary, Input, KeyKind, List, Report, arrange},
+    lists::{self, Columns, Compilation, FileError, FileSummary, Input, KeyKind, Layout, List, Report, arrange},
 };
 
 use crate::{
@@ -93,6 +96,7 @@ impl Draft {
         &mut self,
         blocks: Bound<'py, PyIterator>,
         size: u64,
+        file_name: PathBuf,
         column: Option<&str>,
         progress: Py<Progress>,
     ) -> Started<'py> {
@@ -105,7 +109,9 @@ impl Draft {
         let (prefix, declared_type, value_type) = (compilation.prefix(), self.declared_type, self.value_type);
         start_blocking(py, move || {
             let parse = |text: &str| parse_value(value_type.unwrap_or_default(), text);
-            match compilation.read_file(reader, columns.as_ref(), parse, |_| Ok(())) {
+            let layout =
+                Layout { is_named_csv: Layout::is_csv_name(file_name), columns: columns.as_ref(), ..Layout::default() };
+            match compilation.read_file(reader, layout, parse, |_| Ok(())) {
                 Ok(compilation) => Ok(Self { compilation: Some(compilation), declared_type, value_type }),
                 Err(error @ (FileError::Unreadable(_) | FileError::Spill(_))) => Err(Failure::from(error)),
                 Err(error) => Err(Failure::ListFile(format!("{prefix}{error}"))),

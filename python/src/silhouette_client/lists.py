@@ -241,7 +241,8 @@ def _read_file(draft: _native.Draft, source: Source, progress: _native.Progress)
     size = file.stat().st_size if isinstance(file, Path) else 0
     column = ",".join(map(str, source.column)) if isinstance(source.column, tuple | list) else source.column
     has_ended = threading.Event()
-    reading = draft.read(_blocks(file, has_ended), size, None if column is None else str(column), progress)
+    name = str(getattr(file, "name", None) or getattr(file, "url", "")).partition("?")[0]
+    reading = draft.read(_blocks(file, has_ended), size, name, None if column is None else str(column), progress)
     reading.add_done_callback(lambda _: has_ended.set())
     return reading
 

@@ -96,6 +96,28 @@ mod long {
     }
 
     #[tokio::test(flavor = "multi_thread")]
+    async fn one_line_of_json_past_a_limit_is_refused_within_a_gibibyte() -> Result<()> {
+        needs!(Need::Linux);
+        let cluster = Cluster::of(1, Configuration::short_times()).await?;
+        let endpoint = cluster.node(0).addresses().client.to_string();
+        let run = async |line| run_within(1_024, cluster.folder(), &endpoint, line).await;
+        let preparation = r#"silhouettectl round start r --workers 1 && silhouettectl series keygen key >public &&
+            { printf '{'; seq -f '"%.0f":"1"' -s , 10000000 | tr -d '\n'; printf '}'; } >pairs.json &&
+            { printf '['; seq -f '"%.0f"' -s , 8000000 | tr -d '\n'; printf ']'; } >keys.json"#;
+        run(preparation).await?.succeeded()?;
+        for (line, limit) in [
+            ("silhouettectl round publish r --worker w --from pairs.json", "limit of 1048576 pairs"),
+            ("silhouettectl round get r --from keys.json", "limit of 512 MiB"),
+            ("silhouettectl series check s --public-key $(cat public) --from keys.json", "limit of 512 MiB"),
+        ] {
+            let refused = run(line).await?;
+            ensure!([REFUSED, USAGE].contains(&refused.code) && refused.stderr.contains(limit), "{line}: {refused:?}");
+        }
+        cluster.passed();
+        Ok(())
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
     async fn an_endless_list_that_stays_in_memory_is_refused_before_it_fills_it() -> Result<()> {
         needs!(Need::Linux);
         let cluster = Cluster::of(1, Configuration::short_times()).await?;

@@ -3,13 +3,14 @@
 use std::path::Path;
 
 use clap::{Args, ValueEnum};
+use silhouette_table::Columns;
 
 /// A format of input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
     /// One key, tab and value per line, taken byte for byte; values may contain tabs
     Tsv,
-    /// One key and value per record, separated by a comma, semicolon or tab
+    /// One key and value per record, separated by a comma, semicolon or tab; fields may be in quotes
     Csv,
     /// JSON objects {"key": .., "value": ..}, one per line or in an array; non-text bytes are {"base64": ".."}
     #[value(alias = "json", alias = "ndjson")]
@@ -32,20 +33,12 @@ pub(crate) struct Layout {
     pub(crate) no_header: bool,
 }
 
-/// What the flags say about the first line.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Header {
-    Present,
-    Absent,
-    Unknown,
-}
-
 impl Format {
     /// The format that a file name implies, with or without `.gz`. Names such as `levels.tsv` and `levels.txt` imply
     /// none, because files in several formats have them.
     pub(super) fn of_name(path: &Path) -> Option<Self> {
         match extension(path)?.as_str() {
-            "csv" => Some(Self::Csv),
+            _ if silhouette_table::Layout::is_csv_name(path) => Some(Self::Csv),
             "jsonl" | "ndjson" | "json" => Some(Self::Jsonl),
             _ => None,
         }
@@ -59,11 +52,24 @@ pub(super) fn extension(path: &Path) -> Option<String> {
 }
 
 impl Layout {
-    pub(super) const fn header(self) -> Header {
-        match (self.header, self.no_header) {
-            (true, _) => Header::Present,
-            (_, true) => Header::Absent,
-            _ => Header::Unknown,
+    /// Whether the first line has column names, if a flag says so.
+    pub(super) fn has_header(self) -> Option<bool> {
+        (self.header || self.no_header).then_some(self.header)
+    }
+
+    /// What these flags, the format that a file's name implies and the selected columns say about a table.
+    pub(crate) fn of_table(self, implied: Option<Format>, columns: Option<&Columns>) -> silhouette_table::Layout<'_> {
+        let format = match self.format {
+            Some(Format::Tsv) => Some(silhouette_table::Format::Tsv),
+            Some(Format::Csv) => Some(silhouette_table::Format::Csv),
+            Some(Format::Lines) if columns.is_none() => Some(silhouette_table::Format::Lines),
+            _ => None,
+        };
+        silhouette_table::Layout {
+            format,
+            is_named_csv: implied == Some(Format::Csv),
+            has_header: self.has_header(),
+            columns,
         }
     }
 

@@ -2,7 +2,10 @@
 
 use std::hash::BuildHasher as _;
 
+use silhouette_table::{Likelihood, SLIGHT_HEADER};
+
 use super::problem::{LocatedProblem, Place, Problem, Warning};
+use crate::value_type::ValueType;
 
 /// Keys and their values, each with the line in which it begins. They share one buffer, since a million allocations take longer than
 /// the parsing does. A key without a value has an empty one.
@@ -90,6 +93,15 @@ impl Pairs {
     }
 }
 
+/// What a command needs of the values in a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Values {
+    Required,
+    /// Either all keys have a value, or none has.
+    Optional,
+    Ignored,
+}
+
 /// The content of a file.
 #[derive(Debug, Default)]
 pub(super) struct Read {
@@ -97,8 +109,10 @@ pub(super) struct Read {
     pub(super) warnings: Vec<Warning>,
     /// The format that was detected, if neither the file's name nor a flag gives it.
     pub(super) form: Option<&'static str>,
-    /// Whether the first pair is the first line of a table, where titles would be.
-    pub(super) is_untitled: bool,
+    /// Whether there are only keys, each of which was given an empty value.
+    pub(super) has_bare_keys: bool,
+    /// The line of a pair that probably has column names.
+    pub(super) header_line: Option<usize>,
     /// Whether a final quote or bracket belongs to the format, and so shows that the last value is complete.
     pub(super) has_closing_marks: bool,
 }
@@ -110,6 +124,15 @@ impl Read {
         // Without that much memory, the selected columns may still fit.
         let _ = read.pairs.bytes.try_reserve_exact(content.as_ref().len());
         read
+    }
+
+    /// Takes note of a pair that may have column names. Those are not valid JSON, and a document may well differ from the others.
+    pub(super) fn suspect_header(&mut self, suspected: Option<(usize, Likelihood)>, kind: ValueType) {
+        match suspected.filter(|_| kind != ValueType::Json) {
+            Some((line, Likelihood::Slight)) => self.warnings.insert(0, Warning::new(line, SLIGHT_HEADER)),
+            Some((line, _)) => self.header_line = Some(line),
+            None => {}
+        }
     }
 
     /// Each line with its key and value, for tests.

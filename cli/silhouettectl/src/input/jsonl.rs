@@ -5,12 +5,12 @@
 
 use std::borrow::Cow;
 
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Deserializer, error::Category, value::RawValue};
-use silhouette_text::{LineNumbers, lines};
+use silhouette_text::{LineNumbers, first_line, lines};
 
 use super::{
-    items::Read,
+    items::{Read, Values},
     problem::{LocatedProblem, Place, Problem},
 };
 use crate::value_type::{Notation as _, ValueType, base64_object, json_string, offset};
@@ -35,19 +35,32 @@ fn even_if_null<'a, D: serde::Deserializer<'a>>(deserializer: D) -> Result<Optio
     Deserialize::deserialize(deserializer).map(Some)
 }
 
-/// Whether a text begins like a JSON object or array.
-pub(super) fn begins(text: &str) -> bool {
-    text.trim_start().starts_with(['[', '{'])
+/// Whether a text is meant as JSON. A key may begin with a bracket too, as `[::1]:80` does.
+pub(super) fn is_json(text: &str) -> bool {
+    let first = first_line(text.trim_start()).0;
+    let inside = first.trim_start_matches(['[', '{', ' ']);
+    let goes_on =
+        inside.is_empty() || inside.starts_with(['"', ']', '}']) || serde_json::from_str::<IgnoredAny>(first).is_ok();
+    first.starts_with(['[', '{']) && !first.trim_end().contains('\t') && goes_on
 }
 
-/// Reads pairs. Without a type, it reads only keys: those of objects, with or without a value, or plain strings.
-pub(super) fn read(text: &str, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
-    let mut read = Read { has_closing_marks: true, ..Read::sized_for(text) };
-    for (line, element) in elements(text)? {
-        let Some(kind) = values else {
+/// Reads pairs, or only keys: those of objects, or plain strings and numbers.
+pub(super) fn read(text: &str, kind: ValueType, values: Values) -> Result<Read, LocatedProblem> {
+    let elements = elements(text)?;
+    let has_value = |element| {
+        serde_json::from_str::<Object<'_>>(element)
+            .is_ok_and(|it| it.value.is_some_and(|value| value.get() != "null" || kind == ValueType::Json))
+    };
+    let has_bare_keys = match values {
+        Values::Optional => !elements.iter().any(|(_, element)| has_value(element)),
+        values => values == Values::Ignored,
+    };
+    let mut read = Read { has_closing_marks: true, has_bare_keys, ..Read::sized_for(text) };
+    for (line, element) in elements {
+        if has_bare_keys {
             read.pairs.push(line, &key_of(text, element)?, b"");
             continue;
-        };
+        }
         let object = object(text, element)?;
         let key = key(text, object.key.get())?;
         let value = object.value.ok_or_else(|| place(text, element).with(Problem::NotAPair))?;
@@ -86,18 +99,9 @@ pub(super) fn keys_or_problems(text: &str) -> Result<Vec<(usize, KeyOrProblem<'_
     Ok(found)
 }
 
-/// The key of an object, or a plain string.
+/// The key of an object, or a plain string or number.
 fn key_of<'a>(text: &str, element: &'a str) -> KeyOrProblem<'a> {
-    key(text, if element.starts_with('"') { element } else { object(text, element)?.key.get() })
-}
-
-/// Whether any of the objects has a value.
-pub(super) fn has_values(text: &str) -> bool {
-    let has_value = |element| {
-        serde_json::from_str::<Object<'_>>(element)
-            .is_ok_and(|object| object.value.is_some_and(|value| value.get() != "null"))
-    };
-    elements(text).is_ok_and(|elements| elements.into_iter().any(|(_, element)| has_value(element)))
+    key(text, if element.starts_with(['{', '[']) { object(text, element)?.key.get() } else { element })
 }
 
 /// The JSON values of a text, each as written, with the line that it begins in.
@@ -177,7 +181,8 @@ mod tests {
     type Listed = (usize, Vec<u8>, Vec<u8>);
 
     fn listed(text: &str, values: Option<ValueType>) -> Result<Vec<Listed>, String> {
-        let Read { pairs, .. } = super::read(text, values).map_err(|problem| problem.to_string())?;
+        let (kind, values) = values.map_or((ValueType::Text, Values::Ignored), |kind| (kind, Values::Required));
+        let Read { pairs, .. } = super::read(text, kind, values).map_err(|problem| problem.to_string())?;
         Ok(pairs.iter().enumerate().map(|(index, (key, value))| pair(pairs.line(index), key, value)).collect())
     }
 

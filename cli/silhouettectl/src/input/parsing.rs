@@ -1,20 +1,22 @@
 //! Chooses the parser for a file, and turns what it finds into pairs to publish or keys to look up.
 
 use silhouette_client::ValueType;
-use silhouette_table::Columns;
+use silhouette_table::{Columns, Problem as TableProblem};
 
 use super::{
-    bare,
     error::InputError,
-    format::{Format, Header, Layout, extension},
-    items::{Pairs, Read},
-    jsonl, lines,
-    problem::{self, LocatedProblem, Warning},
-    records::{self, Fields},
-    source::Source,
-    table, titles, tsv,
-    whole::Content,
+    format::{Format, Layout, extension},
+    items::{Pairs, Read, Values},
+    jsonl,
+    odd_keys::key_warnings,
+    problem::{LocatedProblem, Place, Problem, Warning},
+    records,
+    source::{Content, Source},
+    table, tsv,
 };
+
+/// The warning about a pipe that may have been cut off.
+const OPEN_END: &str = "the last line has no line end; if the input was cut off, its value is incomplete";
 
 /// A file, with the flags that say how to read it.
 #[derive(Debug, Clone, Copy)]
@@ -33,12 +35,10 @@ pub(crate) struct Publication {
     pub(crate) pairs: Pairs,
     /// Warnings about content that may not be intended.
     pub(crate) warnings: Vec<String>,
-    /// Says that the first pair is probably a header row.
-    pub(crate) suspected_header: Option<String>,
+    /// The refusal, if the first pair is probably a header row.
+    pub(crate) suspected_header: Option<InputError>,
     /// Whether the input came through a pipe and nothing shows that the last value is complete.
     pub(crate) may_be_cut_off: bool,
-    /// Whether the input came through a pipe that had nothing but blanks.
-    pub(crate) is_empty_pipe: bool,
     /// Whether the input has keys without values, each of which was given an empty one.
     pub(crate) has_bare_keys: bool,
     /// The number of pairs that were dropped because they repeat an earlier one.
@@ -68,65 +68,44 @@ impl InputFile<'_> {
         kind: ValueType,
         allows_bare_keys: bool,
     ) -> Result<Publication, InputError> {
-        let (source, header) = (self.source, self.layout.header());
+        let (source, values) = (self.source, if allows_bare_keys { Values::Optional } else { Values::Required });
         let text = if self.takes_bytes() { None } else { Some(source.text(&content.bytes)?) };
-        let read_with = |header| match &text {
-            Some(text) => self.read(text, header, Some(kind)),
-            None => tsv::read(&content.bytes, header, Some(kind)),
+        let read_with = |layout| match &text {
+            Some(text) => Self { layout, ..self }.read(text, kind, values),
+            None => Self { layout, ..self }.read_bytes(&content.bytes, kind, values),
         };
-        let read_bare_keys = || match &text {
-            Some(text) => bare::keys(text, self.format(), header).filter(|_| self.columns.is_none()),
-            None => (!content.bytes.contains(&b'\t')).then(|| tsv::read(&content.bytes, header, None)),
-        };
-        let has_only_keys = self.format() == Some(Format::Lines) || self.columns.is_some_and(|it| !it.has_value());
-        let (mut read, has_bare_keys) = match read_with(header) {
-            Ok(read) => (read, has_only_keys),
-            Err(problem) => {
-                let keys = (allows_bare_keys && !problem.is_about_a_value()).then(read_bare_keys).flatten();
-                let has_titles = || {
-                    header == Header::Unknown
-                        && read_with(Header::Present)
-                            .map_or_else(|problem| problem.is_about_row_numbers(), |read| !read.pairs.is_empty())
-                };
-                let Some(keys) = keys else {
-                    let advice = if has_titles() {
-                        "; if the first line has column names, add --header"
-                    } else {
-                        self.advice_on_columns(&problem, "; choose the columns with --column KEY,VALUE")
-                    };
-                    return Err(InputError::Malformed { source_name: source.to_string(), problem, advice });
-                };
-                (keys.map_err(|problem| source.malformed(problem))?, true)
-            }
-        };
+        let mut read = read_with(self.layout).map_err(|problem| {
+            let works_with_header = || match read_with(Layout { header: true, ..self.layout }) {
+                Ok(read) => !read.pairs.is_empty() && !read.has_bare_keys,
+                Err(problem) => problem.is_about_row_numbers(),
+            };
+            let advice = if self.layout.has_header().is_none() && works_with_header() {
+                "; if the first line has column names, add --header"
+            } else {
+                self.advice_on_columns(&problem, "; choose the columns with --column KEY,VALUE")
+            };
+            InputError::Malformed { source_name: source.to_string(), problem, advice }
+        })?;
 
-        let may_have_titles = read.is_untitled && header == Header::Unknown;
-        let suspicion = may_have_titles.then(|| titles::suspect(&read.pairs, kind, has_bare_keys)).flatten();
         let all = text.as_deref().map_or(&content.bytes[..], str::as_bytes);
         let is_closed =
             matches!(all.last(), Some(b'"' | b'}' | b']')) && (read.has_closing_marks || kind == ValueType::Json);
         let is_complete = matches!(all.last(), Some(b'\n' | b'\r')) || is_closed || content.was_compressed;
-        let open_end = read.pairs.len().checked_sub(1).filter(|_| !is_complete).map(|last| read.pairs.line(last));
+        let last_pair = read.pairs.len().checked_sub(1).filter(|_| !is_complete && source.is_pipe());
+        let open_end = last_pair.map(|last| Warning::new(read.pairs.line(last), OPEN_END));
         let repeats = read.pairs.drop_repeats().map_err(|problem| source.malformed(problem))?;
         if text.is_some() {
-            read.warnings.extend(problem::key_warnings(&read.pairs));
+            read.warnings.extend(key_warnings(&read.pairs));
         }
-        read.warnings.extend(open_end.map(problem::cut_off_warning));
-        let suspected_header = match suspicion {
-            Some(titles::Suspicion::Strong(warning)) => Some(format!("{source}, {warning}")),
-            Some(titles::Suspicion::Weak(warning)) => {
-                read.warnings.insert(0, warning);
-                None
-            }
-            None => None,
-        };
+        read.warnings.extend(open_end);
         Ok(Publication {
             pairs: read.pairs,
             warnings: self.sentences(read.warnings),
-            suspected_header,
-            may_be_cut_off: open_end.is_some() && source.is_pipe(),
-            is_empty_pipe: all.trim_ascii().is_empty() && source.is_pipe(),
-            has_bare_keys,
+            suspected_header: read
+                .header_line
+                .map(|line| source.malformed(Place::line(line).with(TableProblem::Header))),
+            may_be_cut_off: open_end.is_some(),
+            has_bare_keys: read.has_bare_keys,
             repeats,
             source_name: source.to_string(),
             form: read.form,
@@ -135,52 +114,43 @@ impl InputFile<'_> {
 
     /// Finds the keys in the file's content, and ignores values. `kind` is the type of the values that are looked up.
     pub(crate) fn keys(self, content: &[u8], kind: ValueType) -> Result<KeysToFind, InputError> {
-        let (source, header) = (self.source, self.layout.header());
+        let source = self.source;
         if self.takes_bytes() {
-            let read = tsv::read(content, header, None).map_err(|problem| source.malformed(problem))?;
+            let read = self.read_bytes(content, kind, Values::Ignored).map_err(|problem| source.malformed(problem))?;
             return Ok(KeysToFind { keys: read.pairs, ..KeysToFind::default() });
         }
-        let text = source.text(content)?;
-        let read = match self.dictionary(&text) {
-            Some(fields) => records::dictionary_keys(&text, fields, kind),
-            None => self.read(&text, header, None),
-        };
-        let mut read = read.map_err(|problem| {
+        let mut read = self.read(&source.text(content)?, kind, Values::Ignored).map_err(|problem| {
             let advice = self.advice_on_columns(&problem, "; choose the column of the keys with --column");
             InputError::Malformed { source_name: source.to_string(), problem, advice }
         })?;
-        read.warnings.extend(problem::key_warnings(&read.pairs));
+        read.warnings.extend(key_warnings(&read.pairs));
         Ok(KeysToFind { keys: read.pairs, warnings: self.sentences(read.warnings), ..KeysToFind::default() })
     }
 
-    /// Reads a text. Without a type, its values are ignored.
-    fn read(self, text: &str, header: Header, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
-        let format = self.format();
-        if let Some(columns) = self.columns {
-            let is_json = format == Some(Format::Jsonl) || format.is_none() && jsonl::begins(text);
-            return if is_json {
-                records::read(text, header, columns, values)
-            } else {
-                table::read_columns(text, format, header, columns, values)
-            };
+    pub(super) fn read(self, text: &str, kind: ValueType, values: Values) -> Result<Read, LocatedProblem> {
+        let is_detected = self.format().is_none();
+        if self.format() != Some(Format::Jsonl) && !(is_detected && jsonl::is_json(text)) {
+            return table::read(text, self.table_layout(), kind, values);
         }
-        if let Some((kind, fields)) = values.and_then(|kind| Some((kind, self.dictionary(text)?))) {
-            return records::dictionary(text, fields, kind);
+        match self.columns {
+            Some(_) if self.layout.header => Err(Place::line(1).with(Problem::JsonHeader)),
+            Some(columns) => records::read(text, columns, kind, values),
+            None => self.may_be_dictionary().then(|| records::dictionary(text, kind, values)).flatten().unwrap_or_else(
+                || jsonl::read(text, kind, values).map(|read| Read { form: is_detected.then_some("as JSON"), ..read }),
+            ),
         }
-        // Once the titles are removed, the first row is a pair.
-        let below = if header == Header::Present { Header::Absent } else { header };
-        let read = match (format, values) {
-            (Some(Format::Lines), _) => return Ok(lines::whole(text, header)),
-            (Some(Format::Jsonl), _) => return jsonl::read(text, values),
-            (Some(Format::Csv), _) => table::read(text, header, values),
-            _ if header == Header::Present && lines::has_titled_columns(text) => table::read(text, header, values),
-            (_, Some(kind)) => lines::pairs(&lines::below_titles(text, header), below, kind),
-            (_, None) => lines::keys_to_find(&lines::below_titles(text, header)),
-        }?;
-        if header == Header::Present {
-            titles::refuse_row_numbers(text, &read.pairs)?;
-        }
+    }
+
+    /// Reads `--format tsv`.
+    fn read_bytes(self, content: &[u8], kind: ValueType, values: Values) -> Result<Read, LocatedProblem> {
+        let has_values = values == Values::Required || values == Values::Optional && content.contains(&b'\t');
+        let mut read = tsv::read(content, self.layout.header, has_values.then_some(kind))?;
+        read.suspect_header(table::suspected_header(content, self.table_layout()), kind);
         Ok(read)
+    }
+
+    pub(super) fn table_layout(&self) -> silhouette_table::Layout<'_> {
+        self.layout.of_table(self.source.format(), self.columns)
     }
 
     pub(super) fn format(self) -> Option<Format> {
@@ -192,12 +162,11 @@ impl InputFile<'_> {
         self.layout.format == Some(Format::Tsv) && self.columns.is_none()
     }
 
-    /// The entries, if the text is one JSON object, and that is neither a pair nor the only record of JSON Lines.
-    fn dictionary(self, text: &str) -> Option<Fields<'_>> {
-        let has_records = self.columns.is_some()
-            || matches!(self.source, Source::File(path) if matches!(extension(path).as_deref(), Some("jsonl" | "ndjson")));
-        let may_be_one = self.is_for_round && !has_records && matches!(self.format(), None | Some(Format::Jsonl));
-        may_be_one.then(|| Fields::of(text))?.filter(|fields| !fields.is_meant_as_pair())
+    /// Whether a single JSON object may be a dictionary, and not the only record of JSON Lines.
+    fn may_be_dictionary(self) -> bool {
+        let has_records =
+            matches!(self.source, Source::File(path) if matches!(extension(path).as_deref(), Some("jsonl" | "ndjson")));
+        self.is_for_round && !has_records
     }
 
     /// This advice, if selecting columns may help.

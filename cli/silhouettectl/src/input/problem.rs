@@ -2,11 +2,8 @@
 
 use std::fmt;
 
-use silhouette_table::{Column, RowError};
-use silhouette_text::is_plain_ascii;
-use unicode_normalization::is_nfc;
+use silhouette_table::{Column, Problem as TableProblem, RowError, TableError};
 
-use super::items::Pairs;
 use crate::value_type::ValueError;
 
 /// A place in a text.
@@ -32,6 +29,9 @@ pub(crate) enum Problem {
     /// The line has only one field.
     #[error("there is no tab between key and value")]
     NoTab,
+    /// Most lines have only one field.
+    #[error("there is no tab, comma or semicolon between key and value")]
+    NoSeparator,
     /// A key must not be empty.
     #[error("the key is empty")]
     EmptyKey,
@@ -52,34 +52,18 @@ pub(crate) enum Problem {
     /// A column name is missing.
     #[error("no column is named {0:?}")]
     NoColumn(&'static str),
-    /// A column or field of `--column` is missing. The sentence names it.
+    /// A field of `--column` is missing. The sentence names it.
     #[error("{0}")]
     NotSelectable(String),
-    /// A line above the pairs is not a pair.
-    #[error("this looks like a title with a blank line below; remove it, or name the columns `key` and `value`")]
-    Title,
-    /// A line above the header row may be a pair.
-    #[error("this may be a pair, but is above the header row in line {0}; remove one of the two lines")]
-    AboveTitles(usize),
-    /// The fields can be separated in two ways.
-    #[error("the separator may be a comma or a semicolon; insert a first line `sep=,` or `sep=;`")]
-    Separator,
-    /// The separator was guessed, and every line suggests another reading.
-    #[error(
-        "the separator is unclear, since {reason}; separate keys and values with tabs, or split the lines {remedy}"
-    )]
-    Guess {
-        /// What suggests the other reading.
-        reason: &'static str,
-        /// How to insist on the guess.
-        remedy: &'static str,
-    },
+    /// A line of a file of keys has a value.
+    #[error("this line has a value after a tab, but most others have none")]
+    LoneValue,
+    /// The table is unclear, or lacks a column.
+    #[error(transparent)]
+    Table(#[from] TableProblem),
     /// A field goes on after its closing quote.
     #[error("{}", silhouette_table::MISQUOTED)]
     Misquoted,
-    /// A value after a tab is written as in CSV.
-    #[error("the value has quotes as in CSV; give --format csv to remove them, or --format tsv to keep them")]
-    QuotedValue,
     /// A row cannot be divided into fields.
     #[error(transparent)]
     Row(#[from] RowError),
@@ -88,12 +72,6 @@ pub(crate) enum Problem {
         "the first column has no name, and may hold row numbers; choose the keys with --column, or give that column a name"
     )]
     RowNumbers,
-    /// Most lines of keys look like pairs.
-    #[error(
-        "the lines seem to have several fields; choose the keys with --column, as in --column 1, or give --format lines if each \
-         whole line is a key"
-    )]
-    WholeLines,
     /// An object such as `{"keys": ["a", "b"]}` has the keys to look up.
     #[error(
         "the keys may be the names in this JSON object, or what is nested in it; extract them first, as with jq -c '.NAME[]', or \
@@ -130,19 +108,11 @@ pub(crate) enum Problem {
 }
 
 impl Problem {
-    /// A table lacks this column.
-    pub(super) fn lacks(column: &Column) -> Self {
-        Self::NotSelectable(match column {
-            Column::Number(number) => format!("there is no column {number}"),
-            Column::Title(name) => format!("no column is named {name:?}, or several are"),
-        })
-    }
-
     /// A JSON record lacks this field.
     pub(super) fn lacks_field(column: &Column) -> Self {
         Self::NotSelectable(match column {
             Column::Number(number) => format!("this is not an array with an element {number}; select fields by name"),
-            Column::Title(name) => format!(
+            Column::Name(name) => format!(
                 "this record has no field {name:?}; for a dictionary of keys and values, omit --column, and for nested \
                  records, extract them first, as with jq -c '.NAME[]'"
             ),
@@ -231,8 +201,8 @@ impl fmt::Display for Place {
 }
 
 impl LocatedProblem {
-    pub(super) const fn is_about_a_value(&self) -> bool {
-        matches!(self.problem, Problem::Value(_) | Problem::Nested)
+    pub(super) fn is_about_a_value(&self) -> bool {
+        matches!(self.problem, Problem::Value(_) | Problem::Nested | Problem::Table(TableProblem::Quotes("tsv")))
     }
 
     /// Whether the input has more or other fields than a key and a value.
@@ -256,48 +226,14 @@ impl LocatedProblem {
     }
 }
 
+impl From<TableError> for LocatedProblem {
+    fn from(error: TableError) -> Self {
+        Place::line(error.line).with(error.problem)
+    }
+}
+
 impl fmt::Display for LocatedProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.place, self.problem)
     }
-}
-
-/// How to detect something odd about a key, and how to describe it.
-type KeyCheck = (fn(&str) -> bool, &'static str);
-
-const KEY_CHECKS: [KeyCheck; 3] = [
-    (|key| key.trim_matches(' ') != key, "the key begins or ends with a space, which is part of it"),
-    (|key| key.contains(is_invisible), "the key contains an invisible character, which is part of it"),
-    (|key| !is_nfc(key), "the key has accents as separate characters, as macOS writes them; a typed key differs"),
-];
-
-/// What is odd about a key, if anything.
-pub(super) fn key_oddity(key: &[u8]) -> Option<&'static str> {
-    if is_plain_ascii(key) && key.trim_ascii().len() == key.len() {
-        return None;
-    }
-    let key = str::from_utf8(key).ok()?;
-    KEY_CHECKS.into_iter().find(|(is_odd, _)| is_odd(key)).map(|(_, what)| what)
-}
-
-/// Warnings about odd keys, one for each kind.
-pub(super) fn key_warnings(pairs: &Pairs) -> Vec<Warning> {
-    let mut warnings = Vec::<Warning>::new();
-    for (line, what) in pairs.numbered_keys().filter_map(|(line, key)| Some((line, key_oddity(key)?))) {
-        match warnings.iter_mut().find(|warning| warning.what == what) {
-            Some(warning) => warning.more += 1,
-            None => warnings.push(Warning::new(line, what)),
-        }
-    }
-    warnings
-}
-
-/// Control characters, no-break spaces, soft hyphens, zero-width spaces and byte-order marks.
-fn is_invisible(character: char) -> bool {
-    character.is_control() || matches!(character, '\u{a0}' | '\u{ad}' | '\u{200b}' | '\u{202f}' | '\u{feff}')
-}
-
-/// The warning about the last pair of a file that may have been cut off.
-pub(super) fn cut_off_warning(line: usize) -> Warning {
-    Warning::new(line, "the last line has no line end; if the file was cut off, its value is incomplete")
 }

@@ -1,14 +1,15 @@
 //! Reads the keys that `series check` and `series get` look up.
 
-use silhouette_client::lists::{FileError, KeyFile, KeyKind, KeyLayout, read_keys};
+use silhouette_client::lists::{FileError, KeyFile, KeyKind, read_keys};
 use silhouette_text::DecodeError;
 
 use super::{
     error::InputError,
-    format::{Format, Header},
+    format::Format,
     jsonl,
+    odd_keys::key_oddity,
     parsing::{InputFile, KeysToFind},
-    problem::{Place, Problem, key_oddity},
+    problem::{Place, Problem},
 };
 use crate::value_type::ValueType;
 
@@ -18,14 +19,8 @@ impl InputFile<'_> {
         if self.takes_bytes() || kind.is_none() && self.columns.is_none() {
             return self.keys(content, ValueType::Text);
         }
-        let (format, has_title) = (self.format(), self.layout.header() == Header::Present);
-        let layout = match self.columns {
-            Some(columns) => KeyLayout::Column(columns),
-            None if format == Some(Format::Lines) => KeyLayout::WholeLines { has_title },
-            None => KeyLayout::Lines { has_title, is_csv: format == Some(Format::Csv) },
-        };
-        let kind = kind.unwrap_or(KeyKind::Text);
-        let file = read_keys(content, kind, layout);
+        let (format, kind) = (self.format(), kind.unwrap_or(KeyKind::Text));
+        let file = read_keys(content, kind, self.table_layout());
         let is_json =
             format == Some(Format::Jsonl) || matches!(file, Err(FileError::JsonColumn | FileError::JsonObjects));
         let mut found = match file {

@@ -25,6 +25,21 @@ pub(crate) enum Source {
     Url(SecretUrl),
 }
 
+/// The content of a source, after any decompression.
+#[derive(Debug, Default)]
+pub(crate) struct Content {
+    pub(crate) bytes: Vec<u8>,
+    /// Compressed data has a checksum, which shows that it is complete.
+    pub(super) was_compressed: bool,
+}
+
+#[cfg(test)]
+impl From<&[u8]> for Content {
+    fn from(bytes: &[u8]) -> Self {
+        Self { bytes: bytes.to_vec(), was_compressed: false }
+    }
+}
+
 impl From<OsString> for Source {
     fn from(name: OsString) -> Self {
         match SecretUrl::recognise(&name.to_string_lossy()) {
@@ -75,6 +90,11 @@ impl Source {
     pub(super) fn is_pipe(&self) -> bool {
         let is_pipe = |path: &Path| path == "/dev/stdin" || path.metadata().is_ok_and(|it| it.file_type().is_fifo());
         *self == Self::StandardInput || matches!(self, Self::File(path) if is_pipe(path))
+    }
+
+    /// Whether this is `/dev/null`, with which a user says that there is no input.
+    pub(crate) fn is_null_device(&self) -> bool {
+        matches!(self, Self::File(path) if path == "/dev/null")
     }
 
     /// A file's content as text.

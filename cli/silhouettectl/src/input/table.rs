@@ -1,324 +1,272 @@
-//! Finds keys and values in the columns of a table.
+//! Finds keys and values in the columns of a table, or keys alone in their lines.
 //!
-//! Without `--column`, a row has a key and a value; below a header row, these are the fields in the columns with these titles. A
-//! column that is selected by name implies a header row. There are no comments below the first row, since a key may begin with `#`.
+//! `silhouette_table` decides what the rows are. Without `--column`, a row has a key and a value; below a header row, these are the
+//! fields in the columns with those names.
 
-use silhouette_table::{Column, Columns, Row, Separator, Table, declared_separator, is_comment};
+use silhouette_table::{
+    Content, Keys, Layout, Likelihood, Problem as TableProblem, Row, RowKind, Sample, Separator, Table, is_comment,
+    is_number,
+};
 
 use super::{
-    format::{Format, Header},
-    items::Read,
-    lines::check_guess,
+    items::{Read, Values},
     problem::{LocatedProblem, Place, Problem, Warning},
-    titles::title_above,
 };
 use crate::value_type::{Notation as _, ValueType};
 
 const KEY: &str = "key";
 const VALUE: &str = "value";
-/// How many rows are searched for titles: exports may have a few other lines above them.
-const TITLES_WITHIN: usize = 20;
-const COMMAS: Separator = Separator::Mark(b',');
-const SEMICOLONS: Separator = Separator::Mark(b';');
+/// The form of lines that have a word, spaces and a number.
+pub(super) const SEPARATED_BY_SPACES: &str = "separated by spaces";
 
-/// Where the keys and values of a table are. Columns are numbered from 0.
-#[derive(Default)]
-struct Selection<'a> {
-    titles: Option<Row<'a>>,
-    key: usize,
-    /// `None` if values are ignored.
-    value: Option<usize>,
-    /// The number of fields in each row.
-    width: usize,
+/// What a round expects of a table.
+struct Expectation<'a> {
+    layout: Layout<'a>,
+    kind: ValueType,
+    values: Values,
 }
 
-/// Reads a table of keys and values. Without a type, the values are ignored.
-pub(super) fn read(text: &str, header: Header, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
-    read_pairs(text, &detect(text)?, header, values)
-}
+impl Content for Expectation<'_> {
+    fn keys(&self) -> Keys {
+        Keys::Text
+    }
 
-/// A text as a table of keys and values, whose separator is a comma unless another divides its rows.
-pub(super) fn detect(text: &str) -> Result<Table<'_>, LocatedProblem> {
-    let has_pairs = |table: &Table<'_>| table.most(|row| row.has_width(2));
-    let best = choose(Table::readings(text, b",;\t", is_comment), has_pairs)?;
-    Ok(best.unwrap_or_else(|| Table::new(text, COMMAS, is_comment)))
-}
+    fn has_json_values(&self) -> bool {
+        self.kind == ValueType::Json
+    }
 
-/// Like [`read`], with the separator of this table.
-pub(super) fn read_pairs(
-    text: &str,
-    table: &Table<'_>,
-    header: Header,
-    values: Option<ValueType>,
-) -> Result<Read, LocatedProblem> {
-    let first = first_rows(text, table);
-    let selection = Selection::of_pairs(&first, header, values.is_some(), table.width)?;
-    let has_no_value = |row: &Row<'_>| (row.line, row.fields.len() > 1 && row.field(1).is_empty());
-    match title_above(first.iter().map(has_no_value)) {
-        Some(line) if selection.titles.is_none() && values.is_some() => Err(Place::line(line).with(Problem::Title)),
-        _ => selection.read(text, table, values),
+    fn has_default_columns(&self, sample: &Sample<'_>, row: &Row<'_>) -> bool {
+        // Keys to look up may have `key` as their only name. Beside a count, that is a word like any other.
+        let names_keys = || {
+            let is_first = sample.first_row().is_some_and(|first| first.line == row.line);
+            is_first
+                && self.layout.is_csv()
+                && row.position(KEY).is_some()
+                && !row.fields.iter().any(|it| is_number(it))
+        };
+        self.layout.columns.is_none()
+            && (column(row, KEY).is_some() && column(row, VALUE).is_some()
+                || self.values == Values::Ignored && names_keys())
     }
 }
 
-/// Reads the columns that `--column` selects, with the first separator that gives the table these columns.
-pub(super) fn read_columns(
-    text: &str,
-    format: Option<Format>,
-    header: Header,
-    columns: &Columns,
-    values: Option<ValueType>,
-) -> Result<Read, LocatedProblem> {
-    let with = |separator| Table::new(text, separator, is_comment);
-    let select = |table: &Table<'_>| Selection::of_columns(&first_rows(text, table), header, columns);
-    let divided = |marks| choose(Table::readings(text, marks, is_comment), |table| select(table).is_ok());
-    // Keys often contain spaces, so those count only if they divide all rows alike.
-    let words = || Some(with(Separator::Blanks)).filter(|it| it.is_divided() && it.evenness() == it.sample.len());
-    let candidates = match format {
-        Some(Format::Tsv) => [Some(with(Separator::PlainTabs)), None, None, None],
-        Some(_) => [divided(b",;\t")?, Some(with(COMMAS)), divided(b"|")?, words()],
-        None => [divided(b"|,;\t")?, words(), Some(with(COMMAS)), None],
+/// Where the keys and values of a table are. Columns are numbered from 0.
+struct Selection {
+    key: usize,
+    value: Option<usize>,
+    /// The number of fields in each row; `None` if anything may follow the key.
+    width: Option<usize>,
+}
+
+/// Reads the pairs or the keys of a table whose values have this type.
+pub(super) fn read(text: &str, layout: Layout<'_>, kind: ValueType, values: Values) -> Result<Read, LocatedProblem> {
+    let table = Table::new(text, layout, &Expectation { layout, kind, values });
+    let selection = match layout.columns {
+        Some(columns) => {
+            let (key, value) = table.select(columns)?;
+            let width = table.header().map_or(table.width, |header| header.fields.len());
+            Selection { key, value: value.filter(|_| values != Values::Ignored), width: Some(width) }
+        }
+        None => Selection::by_default(&table, layout, values)?,
     };
-    let candidates: Vec<_> = candidates.into_iter().flatten().collect();
-    let table = candidates.iter().find(|table| select(table).is_ok()).unwrap_or(&candidates[0]);
-    let read = select(table)?.read(text, table, values)?;
-    if format.is_none() && table.separator == COMMAS && table.width == 2 && values.is_some() {
-        check_guess(text, &read.pairs)?;
+    let mut read = selection.read(&table, layout, kind, values)?;
+    if layout.columns.is_none() {
+        refuse_captions_and_row_numbers(&table, &selection, &read)?;
+    }
+    if layout.columns.is_none() && layout.format.is_none() && !layout.is_csv() {
+        read.form = form(table.separator);
+    }
+    if values != Values::Ignored {
+        read.suspect_header(table.suspected_header(), kind);
     }
     Ok(read)
 }
 
-/// Whether no row has a second field, except for a spreadsheet's empty columns.
-pub(super) fn has_one_column(text: &str) -> bool {
-    detect(text).is_ok_and(|table| rows(text, &table).all(|row| row.is_ok_and(|row| row.has_width(1))))
+/// Looks for a header row in pairs that are taken byte for byte.
+pub(super) fn suspected_header(content: &[u8], layout: Layout<'_>) -> Option<(usize, Likelihood)> {
+    let beginning = String::from_utf8_lossy(&content[..content.len().min(silhouette_text::MAX_LINE_BYTES)]);
+    Table::new(&beginning, layout, &Keys::Text).suspected_header()
 }
 
-/// The best of the readings that `fits`, or else of all. `vertex-17;2,5` has a decimal comma, or a key with a semicolon.
-fn choose<'a>(
-    mut readings: Vec<Table<'a>>,
-    fits: impl Fn(&Table<'a>) -> bool,
-) -> Result<Option<Table<'a>>, LocatedProblem> {
-    // A wrong separator leaves the quotes in its fields.
-    let has_quotes = |table: &Table<'_>| table.most(|row| row.fields.iter().any(|field| field.contains('"')));
-    let rank = |table: &Table<'a>| (!fits(table), usize::MAX - table.evenness(), has_quotes(table));
-    readings.sort_by_cached_key(rank);
-    match &readings[..] {
-        [one, other, ..] if [one.separator, other.separator] == [SEMICOLONS, COMMAS] && rank(one) == rank(other) => {
-            Err(Place::line(one.sample[0].line).with(Problem::Separator))
-        }
-        _ => Ok(readings.into_iter().next()),
-    }
-}
-
-/// The rows that are not blank. A comment above them is a row too if it has their number of fields: it may be a pair, or titles.
-fn rows<'a>(text: &'a str, table: &Table<'_>) -> impl Iterator<Item = Result<Row<'a>, LocatedProblem>> + use<'a> {
-    let (comments, width) = (silhouette_text::lines(table.comments).count(), table.width);
-    let declarations = usize::from(declared_separator(text).is_some());
-    table.splitter().rows(text, 1).skip(declarations).filter_map(move |row| match row {
-        Ok(row) => (!row.is_blank() && (row.line > comments || row.fields.len() == width)).then_some(Ok(row)),
-        Err((line, error)) => (line > comments).then(|| Err(Place::line(line).with(error))),
-    })
-}
-
-fn first_rows<'a>(text: &'a str, table: &Table<'_>) -> Vec<Row<'a>> {
-    rows(text, table).take(TITLES_WITHIN).flatten().collect()
-}
-
-impl<'a> Selection<'a> {
-    /// The columns with the usual titles, or else the first two.
-    fn of_pairs(first: &[Row<'a>], header: Header, has_values: bool, width: usize) -> Result<Self, LocatedProblem> {
-        // A list of keys may have `key` as its only title, in the first line.
-        let has_keys = !has_values && first.first().is_some_and(|row| row.position(KEY).is_some());
-        let titled = first.iter().position(is_titled).or(has_keys.then_some(0)).filter(|_| header != Header::Absent);
-        let Some(above) = titled.or((header == Header::Present && !first.is_empty()).then_some(0)) else {
-            let width = if has_values { 2 } else { width.min(2) };
-            return Ok(Self { titles: None, key: 0, value: has_values.then_some(1), width });
+impl Selection {
+    /// The columns with the usual names, or else the first two.
+    fn by_default(table: &Table<'_>, layout: Layout<'_>, values: Values) -> Result<Self, LocatedProblem> {
+        let has_one_column = table.body().all(|row| row.has_width(1));
+        let has_values = match values {
+            Values::Required => layout.format != Some(silhouette_table::Format::Lines),
+            Values::Optional => !has_one_column || table.width > 1 && table.evenness() == table.first_rows.len(),
+            Values::Ignored => false,
         };
-        let titles = &first[above];
-        // A line with several fields is more than a note, so it is not skipped silently.
-        if let Some(row) = first[..above].iter().find(|row| row.filled() > 1 && !is_comment(row.field(0))) {
-            return Err(Place::line(row.line).with(Problem::AboveTitles(titles.line)));
-        }
-        let titled =
-            |title| column(titles, title).ok_or_else(|| Place::line(titles.line).with(Problem::NoColumn(title)));
-        let (key, value) = match column(titles, KEY) {
-            Some(key) if !has_values && (titles.position(KEY).is_some() || !titles.has_width(2)) => (key, 0),
-            _ if titles.has_width(2) && !is_titled(titles) => {
-                // Only the exact titles turn the columns around: in `email,id`, the key comes first.
-                let key = usize::from(titles.position(VALUE) == Some(0) || titles.position(KEY) == Some(1));
-                (key, 1 - key)
-            }
-            _ if !has_values && titles.has_width(1) => (0, 0),
-            _ => (titled(KEY)?, titled(VALUE)?),
+        let (header, has_tabs) =
+            (table.header().filter(|header| header.fields.len() > 1), table.separator.character() == '\t');
+        let (key, value) = match header {
+            Some(header) => Self::named_in(header, has_values, has_tabs)?,
+            None => (0, 1),
         };
-        Ok(Self { titles: Some(titles.clone()), key, value: has_values.then_some(value), width: titles.fields.len() })
+        // A key may be `Surname, Given`, so such lines are not split unless the file is known to be a table.
+        let is_table = has_tabs || layout.is_csv() || header.is_some() && !table.separator.is_blank();
+        if !has_values && !has_one_column && !is_table {
+            table.check_lines()?;
+        }
+        table.check(key)?;
+        let width = match header {
+            _ if values == Values::Ignored && has_tabs && key == 0 => None,
+            Some(header) => Some(header.fields.len()),
+            None if has_values || values == Values::Ignored && !has_one_column => Some(2),
+            None => Some(1),
+        };
+        Ok(Self { key, value: has_values.then_some(value), width })
     }
 
-    fn of_columns(first: &[Row<'a>], header: Header, columns: &Columns) -> Result<Self, LocatedProblem> {
-        let candidates = first.iter().take(if columns.have_titles() { TITLES_WITHIN } else { 1 });
-        let found_in = |row: &&Row<'_>| columns.iter().filter(|column| column.position(row).is_some()).count();
-        // The first row with the most columns, so that an error names one that is really missing.
-        let Some(row) = candidates.rev().max_by_key(found_in) else { return Ok(Self::default()) };
-        let find =
-            |column: &Column| column.position(row).ok_or_else(|| Place::line(row.line).with(Problem::lacks(column)));
-        Ok(Self {
-            titles: (columns.have_titles() || header == Header::Present).then(|| row.clone()),
-            key: find(&columns.key)?,
-            value: columns.value.as_ref().map(find).transpose()?,
-            width: row.fields.len(),
-        })
+    fn named_in(header: &Row<'_>, has_values: bool, has_tabs: bool) -> Result<(usize, usize), LocatedProblem> {
+        let problem = match (column(header, KEY), column(header, VALUE)) {
+            (Some(key), Some(value)) => return Ok((key, value)),
+            // `name,key` may be turned around, or have each name's key as its value.
+            _ if header.has_width(2) && header.position(KEY) == Some(1) => Problem::NoColumn(VALUE),
+            _ if header.has_width(2) => return Ok((0, 1)),
+            (Some(key), _) if !has_values => return Ok((key, 0)),
+            (None, _) if !has_values && has_tabs => return Ok((0, 0)),
+            (Some(_), _) => Problem::NoColumn(VALUE),
+            (None, _) => Problem::NoColumn(KEY),
+        };
+        Err(Place::line(header.line).with(problem))
     }
 
-    fn read(&self, text: &str, table: &Table<'_>, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
-        let mut read = Read { is_untitled: self.titles.is_none(), has_closing_marks: true, ..Read::sized_for(text) };
-        let mut has_lines_above = false;
-        for row in rows(text, table) {
-            let row = row?;
-            if let Some(titles) = &self.titles {
-                has_lines_above |= row.line < titles.line;
-                // Concatenated tables repeat their titles. In a single column, a key may well equal the title.
-                if row.line <= titles.line || self.width > 1 && row.fields == titles.fields {
+    fn read(
+        &self,
+        table: &Table<'_>,
+        layout: Layout<'_>,
+        kind: ValueType,
+        values: Values,
+    ) -> Result<Read, LocatedProblem> {
+        let mut read = Read {
+            has_bare_keys: self.value.is_none(),
+            has_closing_marks: matches!(table.separator, Separator::Mark(_)),
+            ..Read::sized_for(table.text)
+        };
+        // The columns were not stated, so the lines must look as the default ones do.
+        let is_default = layout.columns.is_none() && layout.format != Some(silhouette_table::Format::Lines);
+        let first_line = table.first_rows.first().map_or(usize::MAX, |row| row.line);
+        let (mut rows, mut has_caption) = (table.rows(), false);
+        while let Some((row_kind, row)) = rows.advance() {
+            let place = Place::line(row.line);
+            match row_kind {
+                RowKind::Bad(error) => return Err(place.with(error)),
+                RowKind::Data => {}
+                // Among the rows, this may be a key that has lost its value.
+                RowKind::Comment if row.line > first_line && table.header().is_none_or(|it| row.line > it.line) => {}
+                kind => {
+                    has_caption |= kind == RowKind::Caption;
                     continue;
                 }
             }
-            // A separator too many or too few would shift the fields into other columns.
-            if !row.has_width(self.width) {
-                let problem = Problem::Fields { found: row.fields.len(), expected: self.width };
-                return Err(Place::line(row.line).with(problem));
+            self.check(row, table, is_default)?;
+            let mut key = row.field(self.key);
+            if is_default && table.width == 1 {
+                key = key_before_tab(row, values)?;
             }
-            if row.misquoted.iter().any(|column| *column == self.key || values.and(self.value) == Some(*column)) {
-                return Err(Place::line(row.line).with(Problem::Misquoted));
+            if key.is_empty() {
+                return Err(Place::field(row.line, KEY).with(Problem::EmptyKey));
             }
-            let key = Some(row.field(self.key)).filter(|key| !key.is_empty());
-            let key = key.ok_or_else(|| Place::field(row.line, KEY).with(Problem::EmptyKey))?;
-            let value = self.value.zip(values).map(|(column, kind)| kind.parse_field(row.field(column))).transpose();
+            let value = self.value.map(|column| kind.parse_field(field(row, column, table, layout, kind))).transpose();
             let value = value.map_err(|error| Place::field(row.line, VALUE).with_value_error(error))?;
             read.pairs.push(row.line, key.as_bytes(), &value.unwrap_or_default());
         }
-        let titles = self.titles.as_ref().filter(|_| has_lines_above);
+        let header = table.header().filter(|_| has_caption);
         read.warnings
-            .extend(titles.map(|titles| Warning::new(titles.line, "the lines above this header row are ignored")));
+            .extend(header.map(|header| Warning::new(header.line, "the lines above this header row are ignored")));
+        if values != Values::Ignored && read.has_bare_keys && is_default {
+            warn_of_odd_lines(&mut read);
+        }
         Ok(read)
     }
+
+    /// Fails if the fields of a row may be cut, or in other columns.
+    fn check(&self, row: &Row<'_>, table: &Table<'_>, is_default: bool) -> Result<(), LocatedProblem> {
+        let is_pair = is_default && self.value.is_some();
+        // Two words may be one key.
+        let are_words =
+            table.separator == Separator::LogBlanks && (!row.has_width(2) || row.field(1).parse::<f64>().is_err());
+        let problem = match self.width {
+            _ if is_pair && table.width == 1 => return Err(line_without_separator(table, row)),
+            _ if is_pair && (are_words || row.fields.len() == 1 && table.separator.character() == '\t') => {
+                Problem::NoTab
+            }
+            Some(width) if !row.has_width(width) => Problem::Fields { found: row.fields.len(), expected: width },
+            _ if row.misquoted.iter().any(|column| *column == self.key || self.value == Some(*column)) => {
+                Problem::Misquoted
+            }
+            _ => return Ok(()),
+        };
+        Err(Place::line(row.line).with(problem))
+    }
 }
 
-/// Whether a row contains the titles of both columns.
-fn is_titled(row: &Row<'_>) -> bool {
-    column(row, KEY).is_some() && column(row, VALUE).is_some()
+/// A value as it is parsed. JSON keeps its own quotes, even if the keys before its tabs lose theirs.
+fn field<'r>(row: &'r Row<'_>, column: usize, table: &Table<'_>, layout: Layout<'_>, kind: ValueType) -> &'r str {
+    let is_json = kind == ValueType::Json && table.separator == Separator::Mark(b'\t') && row.fields.len() == 2;
+    let written = row.written.rsplit('\t').next().filter(|_| is_json && !layout.is_csv() && layout.columns.is_none());
+    written.filter(|_| column == 1).unwrap_or(row.field(column))
 }
 
-/// Whether these titles name columns for key and value that are not simply the first and the rest.
-pub(super) fn selects_columns(titles: &Row<'_>) -> bool {
-    is_titled(titles) && (titles.fields.len() > 2 || column(titles, KEY) != Some(0))
-}
-
-/// The column of the keys or the values. Gephi's tables of vertices have other titles for them.
-fn column(titles: &Row<'_>, title: &'static str) -> Option<usize> {
-    titles.position(title).or_else(|| titles.position(if title == KEY { "id" } else { "label" }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    type Listed = Result<Vec<(usize, String, String)>, String>;
-
-    fn listed(text: &str, header: Header, values: Option<ValueType>) -> Listed {
-        super::read(text, header, values).map(|read| read.listed()).map_err(|problem| problem.to_string())
-    }
-
-    fn read(text: &str) -> Listed {
-        listed(text, Header::Unknown, Some(ValueType::Text))
-    }
-
-    fn pair(line: usize, key: &str, value: &str) -> (usize, String, String) {
-        (line, key.into(), value.into())
-    }
-
-    #[test]
-    fn records_are_keys_and_values() {
-        let text = "a,1\r\n\"b,\"\"c\"\"\",\"line\nend\"\nd,\n";
-        assert_eq!(read(text), Ok(vec![pair(1, "a", "1"), pair(2, "b,\"c\"", "line\nend"), pair(4, "d", "")]));
-        assert_eq!(read(""), Ok(vec![]));
-        let keys = vec![pair(1, "a", ""), pair(2, "b,\"c\"", ""), pair(4, "d", "")];
-        assert_eq!(listed(text, Header::Unknown, None), Ok(keys));
-    }
-
-    #[test]
-    fn one_table_is_read_however_it_was_saved() {
-        let expected = [("a", "1"), ("b", "2,5"), ("c d", "")];
-        for text in [
-            "a,1\nb,\"2,5\"\nc d,\n",
-            "a,1\r\rb,\"2,5\"\rc d,",
-            "a;1\r\nb;2,5\r\nc d;\r\n",
-            "# exported today\na,1\nb,\"2,5\"\nc d,\n",
-            "\"a\", \"1\"\n\"b\", \"2,5\"\n\"c d\", \"\"\n",
-            "sep=;\na;1\nb;2,5\nc d;\n",
-            "a\t1\nb\t2,5\nc d\t\n",
-            "\"a\",\"1\"\n\"b\",\"2,5\"\n\"c d\",\"\"\n",
-            "a,1,,\nb,\"2,5\",,\n,,,\nc d,,,\n",
-            "KEY , Value\na,1\nb,\"2,5\"\nc d,\n",
-            "key;value\r\na;1\r\nb;2,5\r\nc d;\r\n",
-            "Id,Label\na,1\nb,\"2,5\"\nc d,\n",
-            "value,note,key\n1,x,a\n\"2,5\",x,b\n,x,c d\n",
-            "key,value\na,1\nkey,value\nb,\"2,5\"\nc d,\n",
-            "# exported today\nA report,\n,\nkey,value\na,1\nb,\"2,5\"\nc d,\n",
-        ] {
-            let found = read(text).unwrap_or_else(|error| panic!("{error}: {text:?}"));
-            let found: Vec<_> = found.into_iter().map(|(_, key, value)| (key, value)).collect();
-            assert_eq!(found, expected.map(|(key, value)| (key.into(), value.into())), "{text:?}");
+/// The key of a line. A few lines may have values after a tab, if those are ignored anyway.
+fn key_before_tab<'r>(row: &'r Row<'_>, values: Values) -> Result<&'r str, LocatedProblem> {
+    match row.field(0).split_once('\t').filter(|_| !row.written.starts_with('"')) {
+        Some((_, value)) if values != Values::Ignored && !value.trim().is_empty() => {
+            Err(Place::line(row.line).with(Problem::LoneValue))
         }
-        assert_eq!(read("a, 1\nb, 2\n"), Ok(vec![pair(1, "a", "1"), pair(2, "b", "2")]));
-        assert_eq!(read("a, 1\nb,2\n"), Ok(vec![pair(1, "a", " 1"), pair(2, "b", "2")]));
+        Some((key, _)) => Ok(key),
+        None => Ok(row.field(0)),
     }
+}
 
-    #[test]
-    fn titles_select_the_columns() {
-        let text = "value,note,key\n3,x,a\n4,y,b\n";
-        let titled = |text, values| listed(text, Header::Present, values);
-        assert_eq!(titled(text, Some(ValueType::Text)), Ok(vec![pair(2, "a", "3"), pair(3, "b", "4")]));
-        assert_eq!(titled("key\na\n", None), Ok(vec![pair(2, "a", "")]));
-        assert_eq!(titled("email,id\na,1\n", None), Ok(vec![pair(2, "a", "")]));
-        let missing = titled("key,level,note\na,3,x\n", Some(ValueType::Text));
-        assert_eq!(missing, Err("line 1: no column is named \"value\"".to_owned()));
-        assert_eq!(listed("key,value\n", Header::Absent, Some(ValueType::Text)), Ok(vec![pair(1, "key", "value")]));
-    }
+/// Blames the first line without a separator, in a text of which most lines have none.
+fn line_without_separator(table: &Table<'_>, first: &Row<'_>) -> LocatedProblem {
+    let row = table.body().find(|row| !row.written.contains(['\t', ',', ';'])).unwrap_or(first);
+    Place::line(row.line).with(Problem::NoSeparator)
+}
 
-    #[test]
-    fn a_bad_record_is_named_by_line_and_field() {
-        let message = |text, kind| listed(text, Header::Unknown, Some(kind)).expect_err("it is wrong");
-        assert_eq!(message("a,1\nb\n", ValueType::Text), "line 2: the number of fields is 1, but must be 2");
-        assert_eq!(message("a,1,2\n", ValueType::Text), "line 1: the number of fields is 3, but must be 2");
-        assert_eq!(message("a,1\r\n\r\nb\r\n", ValueType::Text), "line 3: the number of fields is 1, but must be 2");
-        assert_eq!(message("a,1\r\rb\r", ValueType::Text), "line 3: the number of fields is 1, but must be 2");
-        assert_eq!(message("a,1\n,2\n", ValueType::Text), "line 2, key: the key is empty");
-        assert_eq!(message("a,1\nb,x\n", ValueType::F64), "line 2, value: the value is not a valid f64");
-        assert_eq!(
-            message("a,\"1\n2\"\nb,x\n", ValueType::Json),
-            "line 1, value: the value is not a valid JSON document"
-        );
-        assert_eq!(
-            message("key,value,note\na,1\n", ValueType::Text),
-            "line 2: the number of fields is 2, but must be 3"
-        );
-    }
-
-    #[test]
-    fn ambiguous_input_is_refused_with_advice() {
-        assert!(read("a,1\nb,\"2\nc,3\n").expect_err("a quote is open").starts_with("line 2: a quoted field"));
-        for text in ["1;2,5\n2;3,5\n", "Alder, Ann;red\n"] {
-            assert!(read(text).expect_err("commas or semicolons").contains("sep=;"));
+/// Refuses what is not data although it has the width of a row: a caption, and the index that pandas or R has saved.
+fn refuse_captions_and_row_numbers(
+    table: &Table<'_>,
+    selection: &Selection,
+    read: &Read,
+) -> Result<(), LocatedProblem> {
+    match table.header() {
+        Some(header) if selection.key == 0 && matches!(header.field(0), "" | "Unnamed: 0") => {
+            let are_numbers = read.pairs.keys().all(|key| key.iter().all(u8::is_ascii_digit));
+            if are_numbers { Err(Place::line(header.line).with(Problem::RowNumbers)) } else { Ok(()) }
         }
-        assert_eq!(read("sep=,\n1;2,5\n"), Ok(vec![pair(2, "1;2", "5")]));
-        assert_eq!(read("\"x;y\",5\n"), Ok(vec![pair(1, "x;y", "5")]));
-        assert_eq!(read("a,\"x;y\"\n"), Ok(vec![pair(1, "a", "x;y")]));
-        assert_eq!(read("a,x;y;z\n"), Ok(vec![pair(1, "a", "x;y;z")]));
-        assert!(
-            read("A report,\n,\na,1\n")
-                .expect_err("a title is not a pair")
-                .starts_with("line 1: this looks like a title")
-        );
-        assert!(
-            read("a,1\nkey,value\nb,2\n").expect_err("a pair is not a note").contains("above the header row in line 2")
-        );
+        None if selection.value.is_some() => {
+            table.caption_line().map_or(Ok(()), |line| Err(Place::line(line).with(TableProblem::Caption)))
+        }
+        _ => Ok(()),
     }
+}
+
+fn warn_of_odd_lines(read: &mut Read) {
+    let keys = || read.pairs.numbered_keys().filter_map(|(line, key)| Some((line, str::from_utf8(key).ok()?)));
+    let lines = |is_odd: fn(&str) -> bool| keys().filter(move |(_, key)| is_odd(key)).map(|(line, _)| line);
+    let comments = Warning::about(lines(is_comment), "this looks like a comment, but is treated as a key");
+    let columns = Warning::about(
+        lines(|key| !is_comment(key) && key.trim_ascii().contains([' ', ',', ';'])),
+        "the whole line is one key, although it contains a space, comma or semicolon",
+    );
+    read.warnings.extend([comments, columns].into_iter().flatten());
+}
+
+/// How the summary names a separator that was detected.
+const fn form(separator: Separator) -> Option<&'static str> {
+    match separator.character() {
+        ',' => Some("separated by commas"),
+        ';' => Some("separated by semicolons"),
+        '|' => Some("separated by bars"),
+        ' ' => Some(SEPARATED_BY_SPACES),
+        _ => None,
+    }
+}
+
+/// The column of the keys or the values. Gephi's tables of vertices have other names for them.
+fn column(header: &Row<'_>, name: &'static str) -> Option<usize> {
+    header.position(name).or_else(|| header.position(if name == KEY { "id" } else { "label" }))
 }

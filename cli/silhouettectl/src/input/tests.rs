@@ -1,4 +1,7 @@
+mod every_reader;
 mod rounds;
+mod tables;
+mod writers;
 
 use std::{ffi::OsString, io::Write as _, path::Path};
 
@@ -69,7 +72,7 @@ fn keys_are_bare_only_if_no_line_has_a_value() {
         assert_eq!((&list.listed()[..], list.repeats), (&expected[..], 1), "{name}");
     }
     assert!(read("list.txt", "a.test\tmalware\nb.test\n").is_err());
-    let hosts = read("hosts", "# Title\n0.0.0.0 a.test\n").expect("two keys");
+    let hosts = read("hosts", "# Title\nAnn Alder\n").expect("two keys");
     assert!(hosts.warnings[0].contains("comment") && hosts.warnings[1].contains("the whole line is one key"));
 }
 
@@ -104,12 +107,15 @@ fn a_legacy_encoding_is_refused_with_its_line_and_advice() {
 #[test]
 fn likely_mistakes_are_reported_by_line() {
     let warnings = |content: &str| read("p.tsv", content.as_bytes()).expect(content).warnings;
-    assert_eq!(warnings("a\t1\nb c\t\n"), [""; 0]);
+    assert_eq!(warnings("a\t1\nb c\t\nd\t25"), [""; 0]);
+    assert!(
+        read("-", b"a\t1\nb\t25").expect("two pairs").warnings[0].contains("line 2: the last line has no line end")
+    );
     for (content, expected) in [
-        ("a\t1\n b\t2\nc \t3\n", "p.tsv, line 2 and 1 more: the key begins or ends with a space"),
+        ("a\t1\n b\t2\nc \t3\nd\t4\n", "p.tsv, line 2 and 1 more: the key begins or ends with a space"),
         ("a\t1\ne\u{301}\t2\n", "p.tsv, line 2: the key has accents"),
         ("a\u{a0}b\t1\n", "p.tsv, line 1: the key contains an invisible character"),
-        ("a\t1\nb\t25", "p.tsv, line 2: the last line has no line end"),
+        ("name\tAlice\nhome\tRome\n", "p.tsv, line 1: this is read as data"),
     ] {
         let warnings = warnings(content);
         assert!(warnings.len() == 1 && warnings[0].starts_with(expected), "{content:?}: {warnings:?}");
@@ -125,6 +131,7 @@ fn titles_are_suspected_and_the_advice_works() {
         (["customer", "home"], [("c1", "Paris"), ("c2", "Rome")]),
         (["Name", "City"], [("a", "Paris"), ("b", "Rome")]),
         (["email", "id"], [("a", "1"), ("b", "2")]),
+        (["Country Name", "2027"], [("a", "1"), ("b", "2")]),
         (["name", "0"], [("a", "1"), ("b", "2")]),
         (["node_id", "7"], [("a", "1"), ("b", "2")]),
     ] {
@@ -141,8 +148,10 @@ fn titles_are_suspected_and_the_advice_works() {
                 |header| publication(name, content.as_bytes(), Layout { format, header, no_header: false }, TEXT);
             let Publication { suspected_header, warnings, .. } = read(false).expect(&content);
             assert_eq!(suspected_header.is_some(), titles[1] != "7", "{content:?}");
-            let messages: Vec<_> = suspected_header.iter().chain(&warnings).collect();
-            assert!(matches!(messages[..], [message] if message.contains("line 1: this looks like column names")));
+            let messages: Vec<_> = suspected_header.iter().map(ToString::to_string).chain(warnings).collect();
+            assert!(
+                matches!(messages[..], [ref message] if message.contains("line 1: ") && message.contains("add --header"))
+            );
             let skipped = read(true).expect(&content);
             assert_eq!(
                 (skipped.listed(), skipped.pairs.line(0), skipped.warnings),
@@ -151,28 +160,28 @@ fn titles_are_suspected_and_the_advice_works() {
             );
             let kept = publication(name, content.as_bytes(), Layout { format, header: false, no_header: true }, TEXT)
                 .expect(&content);
-            assert_eq!((kept.pairs.len(), kept.suspected_header, kept.warnings), (3, None, vec![]), "{content:?}");
+            assert_eq!(
+                (kept.pairs.len(), kept.suspected_header.is_some(), kept.warnings),
+                (3, false, vec![]),
+                "{content:?}"
+            );
         }
     }
 }
 
 #[test]
 fn ordinary_first_pairs_cause_no_warning() {
-    for content in
-        ["a,1\nb,2\n", "a,x\nb,y\n", "name,Alice\nhome,Rome\n", "v1,x\nv2,y\n", "key,value\na,x\nb,1\n", "a,x\n"]
-    {
+    for content in ["a,1\nb,2\n", "a,x\nb,y\n", "v1,x\nv2,y\n", "key,value\na,x\nb,1\n", "a,x\n"] {
         let read = read("p.csv", content.as_bytes()).expect(content);
-        assert_eq!((read.warnings, read.suspected_header), (vec![], None), "{content:?}");
+        assert_eq!((read.warnings, read.suspected_header.is_some()), (vec![], false), "{content:?}");
     }
     let documents = publication("-", b"a\t{\"n\": 1}\nb\t2\nc\t3\n", layout(None), ValueType::Json);
-    assert_eq!(documents.expect("it has pairs").suspected_header, None);
+    assert!(documents.expect("it has pairs").suspected_header.is_none());
 }
 
 #[test]
 fn titles_that_are_not_a_valid_pair_are_refused_with_advice_that_works() {
-    for content in
-        ["vertex,level\na,1\n", "vertex\tlevel\na\t1\n", "vertex level\na 1\n", ",0\na,1\n", "level,key\n1,a\n"]
-    {
+    for content in ["vertex,level\na,1\n", "vertex\tlevel\na\t1\n", "vertex level\na 1\n", ",0\na,1\n"] {
         let read = |header| {
             publication("-", content.as_bytes(), Layout { format: None, header, no_header: false }, ValueType::I64)
         };

@@ -4,16 +4,15 @@
 //! ignored, so that a published file can be used to look up its keys.
 
 use super::{
-    format::Header,
     items::Read,
     problem::{LocatedProblem, Place, Problem},
 };
 use crate::value_type::{Notation as _, ValueType};
 
 /// Reads pairs. Without a type, the values are ignored.
-pub(super) fn read(content: &[u8], header: Header, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
-    let mut read = Read { is_untitled: true, ..Read::sized_for(content) };
-    for (line, text) in lines(content).skip(usize::from(header == Header::Present)) {
+pub(super) fn read(content: &[u8], has_header: bool, values: Option<ValueType>) -> Result<Read, LocatedProblem> {
+    let mut read = Read { has_bare_keys: values.is_none(), ..Read::sized_for(content) };
+    for (line, text) in lines(content).skip(usize::from(has_header)) {
         let (key, value) = split(line, text)?;
         let parse = |kind: ValueType| {
             let value = value.ok_or_else(|| Place::line(line).with(Problem::NoTab))?;
@@ -48,7 +47,7 @@ mod tests {
     use super::*;
 
     fn listed(content: &[u8], values: Option<ValueType>) -> Result<Vec<(usize, String, String)>, String> {
-        read(content, Header::Unknown, values).map(|read| read.listed()).map_err(|problem| problem.to_string())
+        read(content, false, values).map(|read| read.listed()).map_err(|problem| problem.to_string())
     }
 
     fn text(content: &[u8]) -> Result<Vec<(usize, String, String)>, String> {
@@ -64,7 +63,7 @@ mod tests {
         assert_eq!(text(b""), Ok(vec![]));
         assert_eq!(text(b"a\t1\nb\t\n"), Ok(vec![pair(1, "a", "1"), pair(2, "b", "")]));
         assert_eq!(text(b"a b\t 1\t2 "), Ok(vec![pair(1, "a b", " 1\t2 ")]));
-        let bytes = read(b"\xff\x00\t\xfe", Header::Unknown, Some(ValueType::Text)).expect("a pair");
+        let bytes = read(b"\xff\x00\t\xfe", false, Some(ValueType::Text)).expect("a pair");
         assert_eq!(bytes.pairs.get(0), (&b"\xff\x00"[..], &b"\xfe"[..]));
     }
 

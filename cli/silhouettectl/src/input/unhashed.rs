@@ -5,9 +5,9 @@ use silhouette_text::decode;
 
 use super::{
     error::InputError,
-    lines::SEPARATED_BY_SPACES,
     parsing::{InputFile, Publication},
-    whole::Content,
+    source::Content,
+    table::SEPARATED_BY_SPACES,
 };
 use crate::value_type::ValueType;
 
@@ -37,9 +37,7 @@ impl InputFile<'_> {
                 if value_type.is_none() && publication.form == Some(SEPARATED_BY_SPACES) {
                     publication.warnings.push(format!("{source}: {SPLIT_AT_SPACES}"));
                 }
-                // Unlike a round, a list can be replaced.
-                publication.warnings.extend(publication.suspected_header.take());
-                Ok(publication)
+                publication.suspected_header.take().map_or(Ok(publication), Err)
             }
             Err(error @ InputError::Malformed { .. }) if !error.is_about_a_value() => {
                 Err(InputError::NeedsKeys(error.into()))

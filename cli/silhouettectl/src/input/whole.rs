@@ -11,7 +11,13 @@ use silhouette_client::{Limits, Reason, ValueType};
 use silhouette_text::{DecodeError, GZIP, SizeLimit};
 use tokio::task::spawn_blocking;
 
-use super::{download::DownloadError, error::InputError, parsing::InputFile, source::Source};
+use super::{
+    download::DownloadError,
+    error::InputError,
+    json_size::JsonSize,
+    parsing::InputFile,
+    source::{Content, Source},
+};
 use crate::failure::Failure;
 
 /// Only JSON, which may have all its pairs in one line, can have a longer line. A key and a value take far less, even if escaped.
@@ -38,21 +44,6 @@ impl Size {
 /// Input of up to this size is parsed once before a node is asked, so that its mistakes are reported at once. The type of the
 /// values is known only afterwards, and parsing larger input twice would take longer than the rest of the command.
 pub(crate) const EARLY_CHECK_BYTES: usize = 1 << 18;
-
-/// The content of a source, after any decompression.
-#[derive(Debug, Default)]
-pub(crate) struct Content {
-    pub(crate) bytes: Vec<u8>,
-    /// Compressed data has a checksum, which shows that it is complete.
-    pub(super) was_compressed: bool,
-}
-
-#[cfg(test)]
-impl From<&[u8]> for Content {
-    fn from(bytes: &[u8]) -> Self {
-        Self { bytes: bytes.to_vec(), was_compressed: false }
-    }
-}
 
 /// What input is read for.
 #[derive(Debug, Clone, Copy)]
@@ -119,13 +110,7 @@ impl InputFile<'_> {
             let capacity = Box::pin(capacity).await?;
             reader = reader.read_beyond(capacity.size().with_margin()).await?;
             if reader.has_more {
-                let bytes = &mut reader.content.bytes;
-                let last_line =
-                    bytes.split_off(bytes.iter().rposition(|byte| *byte == b'\n').map_or(bytes.len(), |end| end + 1));
-                bytes.shrink_to_fit();
-                self.check_beginning(&reader.content, purpose, &capacity)?;
-                reader.content.bytes.reserve_exact(last_line.len());
-                reader.content.bytes.extend(last_line);
+                reader.with_whole_pairs(|content| self.check_beginning(content, purpose, &capacity))?;
             }
         }
         Ok(reader.read_beyond(Size::UNLIMITED).await?.content)
@@ -196,6 +181,7 @@ struct Reader {
     stream: Box<dyn Read + Send>,
     content: Content,
     lines: u64,
+    json: JsonSize,
     /// The length of the content after the last block that had a line end.
     last_line_start: usize,
     has_more: bool,
@@ -218,7 +204,17 @@ impl Reader {
             let stream = Cursor::new(start).chain(stream);
             let stream: Box<dyn Read + Send> =
                 if content.was_compressed { Box::new(MultiGzDecoder::new(stream)) } else { Box::new(stream) };
-            Ok(Self { source, purpose, limit, stream, content, lines: 0, last_line_start: 0, has_more: true })
+            Ok(Self {
+                source,
+                purpose,
+                limit,
+                stream,
+                content,
+                lines: 0,
+                json: JsonSize::default(),
+                last_line_start: 0,
+                has_more: true,
+            })
         });
         opened.await.map_err(|cause| explain(file.source, false, purpose, cause))
     }
@@ -227,7 +223,7 @@ impl Reader {
     async fn read_beyond(mut self, size: Size) -> Result<Self, InputError> {
         let (source, is_compressed, purpose) = (self.source.clone(), self.content.was_compressed, self.purpose);
         let read = blocking(move || {
-            while self.has_more && self.lines <= size.lines && self.content.bytes.len() as u64 <= size.bytes {
+            while self.has_more && self.items() <= size.lines && self.content.bytes.len() as u64 <= size.bytes {
                 self.read_block()?;
             }
             Ok(self)
@@ -241,16 +237,36 @@ impl Reader {
         let count = |end| bytes[start..].iter().map(|byte| u32::from(*byte == end)).sum::<u32>();
         let line_ends = Some(count(b'\n')).filter(|count| *count > 0).unwrap_or_else(|| count(b'\r'));
         self.lines += u64::from(line_ends);
-        let is_json = || matches!(bytes.iter().find(|byte| byte.is_ascii_graphic()), Some(b'[' | b'{'));
+        self.json.add(&bytes[start..]);
         if line_ends > 0 {
             self.last_line_start = bytes.len();
-        } else if bytes.len() - self.last_line_start > MAX_LINE_BYTES && !is_json() {
+        } else if bytes.len() - self.last_line_start > MAX_LINE_BYTES && !self.json.is_json() {
             let (line, most) = (self.lines + 1, MAX_LINE_BYTES >> 20);
             let problem =
                 format!("line {line} exceeds the limit of {most} MiB; check that each key has a line of its own");
             return Err(io::Error::new(ErrorKind::QuotaExceeded, problem));
         }
-        self.limit.check(bytes.len() as u64 + self.lines * self.purpose.line_overhead())
+        self.limit.check(self.content.bytes.len() as u64 + self.items() * self.purpose.line_overhead())
+    }
+
+    /// The lines so far, or the elements of JSON if those are more.
+    fn items(&self) -> u64 {
+        self.lines.max(self.json.elements())
+    }
+
+    /// Calls `check` with the content up to the end of its last whole line or JSON element.
+    fn with_whole_pairs<T>(&mut self, check: impl FnOnce(&Content) -> T) -> T {
+        let (bytes, json_end) = (&mut self.content.bytes, self.json.early_end());
+        let line_end = || bytes.iter().rposition(|byte| *byte == b'\n').map_or(bytes.len(), |end| end + 1);
+        let end = json_end.map_or_else(line_end, |(end, _)| end);
+        let rest = bytes.split_off(end);
+        bytes.extend(json_end.map(|(_, bracket)| bracket));
+        bytes.shrink_to_fit();
+        let checked = check(&self.content);
+        self.content.bytes.truncate(end);
+        self.content.bytes.reserve_exact(rest.len());
+        self.content.bytes.extend(rest);
+        checked
     }
 }
 
@@ -259,7 +275,7 @@ fn explain(source: &Source, is_compressed: bool, purpose: Purpose, cause: io::Er
         ErrorKind::FileTooLarge | ErrorKind::OutOfMemory => {
             let (overhead, advice) = (purpose.line_overhead(), purpose.advice());
             source.unreadable(io::Error::other(format!(
-                "{cause} (each line counts as {overhead} bytes longer); {advice}"
+                "{cause} (each line or JSON element counts as {overhead} bytes longer); {advice}"
             )))
         }
         kind if is_compressed && kind != ErrorKind::QuotaExceeded && cause.raw_os_error().is_none() => {

@@ -100,6 +100,7 @@ impl Get {
         let expected = reading.expected(value_type)?;
         let listed = keys_in(value_type)?;
         drop(content);
+        reading.refuse_empty(&listed)?;
         session.terminal.warn(&listed.warnings);
         let keys = reading.keys_before(&listed);
         let mut lookups = client.get_many(shape.uid(), keys.clone()).mode(reading.mode.into());
@@ -135,6 +136,18 @@ impl Reading {
             Some(file) => file.read_keys().await?,
             None => Vec::new(),
         })
+    }
+
+    /// Fails if the file has no keys, unless `--lookups` asks for lookups even then.
+    pub(crate) fn refuse_empty(&self, listed: &KeysToFind) -> Result<(), Failure> {
+        match &self.from {
+            Some(from) if listed.keys.is_empty() && self.lookups.is_none() && !from.is_null_device() => {
+                Err(Failure::Usage(format!(
+                    "{from} has no keys, so the program that writes it may have failed; if it may be empty, give --lookups"
+                )))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The value of `--expect`.

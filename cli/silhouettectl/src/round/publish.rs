@@ -145,14 +145,16 @@ impl Publish {
     /// Why these may not be the pairs that were meant, and how to insist. A publication cannot be corrected.
     fn doubt(&self, round: &Round, value_type: ValueType, publication: &Publication) -> Option<String> {
         let (from, id) = (&self.from, &round.id);
-        if publication.is_empty_pipe && self.format.pairs.is_none() {
+        if publication.pairs.is_empty() && self.format.pairs.is_none() && !from.is_null_device() {
+            let cause = if *from == Source::StandardInput { ", or kubectl exec lacks -i" } else { "" };
             Some(format!(
-                "{from} is empty, so the program that writes it may have failed, or kubectl exec lacks -i; to publish no pairs, give \
-                 --pairs 0 or --from /dev/null"
+                "{from} has no pairs, so the program that writes it may have failed{cause}; to publish no pairs, give --pairs 0 or \
+                 --from /dev/null"
             ))
         } else if publication.may_be_cut_off {
             Some(format!("{from}: {CUT_OFF}"))
-        } else if publication.has_bare_keys && !has_no_values(round.spec.value_length) {
+        } else if publication.has_bare_keys && !publication.pairs.is_empty() && !has_no_values(round.spec.value_length)
+        {
             Some(format!("round {id} has values, but only keys are read; select both, with --column KEY,VALUE"))
         } else if value_type.is_number() && round.spec.value_type.is_none() && !publication.pairs.is_empty() {
             Some(format!(
@@ -161,7 +163,7 @@ impl Publish {
                 value_type.name()
             ))
         } else {
-            publication.suspected_header.clone()
+            publication.suspected_header.as_ref().map(ToString::to_string)
         }
     }
 

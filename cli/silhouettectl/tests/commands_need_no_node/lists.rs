@@ -133,8 +133,7 @@ fn flags_that_a_hashed_list_cannot_use_are_refused_with_their_remedy() {
     let sandbox = Sandbox::new();
     fs::write(sandbox.folder.path().join("list.txt"), "a.example\n").expect("a file");
     for (flags, remedy) in [
-        ("--format csv", "--column"),
-        ("--header", "--column NAME"),
+        ("--format jsonl", "needs no flag"),
         ("--pairs 1", "--min-keys N"),
         ("--full-hint", "leave it out"),
         ("--value-type u64", "--column KEY,VALUE"),

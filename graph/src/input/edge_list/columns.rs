@@ -1,17 +1,17 @@
 //! Reads a table with one edge per row: chooses the two columns of its ends.
 
-use std::{borrow::Cow, fmt, str::FromStr};
+use std::{borrow::Cow, collections::HashSet, fmt, str::FromStr};
 
+use silhouette_table::{Column, MISQUOTED, MISSING, is_number, is_word};
 use silhouette_text::lines;
 
 use super::{
     EdgeList, EdgeListError, Hints, Read, Reading,
     doubts::{self, MIN_ROWS},
-    ends::{self, MISSING},
-    titles,
+    ends, titles,
 };
 use crate::{
-    input::table::{FIRST_ROWS, Row, Table, is_numeric},
+    input::table::{Row, Table},
     vertices::number,
 };
 
@@ -53,10 +53,10 @@ impl Columns {
         Some([one?, other?])
     }
 
-    /// The header row that has these columns, if they were given by name.
-    pub(super) fn find_titles<'a>(&self, table: &Table<'a>, rows: &[Row<'a>]) -> Option<Row<'a>> {
-        let mut candidates = rows.iter().take(FIRST_ROWS).cloned().chain(table.last_comment());
-        candidates.find(|row| self.by_number().is_none() && self.by_title(&row.fields).is_some())
+    /// The columns, if they were given by name.
+    pub(super) fn names(&self) -> Option<silhouette_table::Columns> {
+        let [key, value] = self.0.clone().map(Column::Name);
+        self.by_number().is_none().then_some(silhouette_table::Columns { key, value: Some(value) })
     }
 }
 
@@ -90,11 +90,7 @@ pub(super) struct Body<'t, 'a> {
 
 impl<'a> Body<'_, 'a> {
     pub(super) fn rows(&self) -> impl Iterator<Item = Row<'a>> {
-        // Tables that were joined repeat their header row. Numbers as column names could also be an edge.
-        let titles = self.titles.iter().skip_while(|title| title.is_empty());
-        let may_repeat = !titles.clone().all(|title| is_numeric(title));
-        let is_titles = move |row: &Row<'_>| row.fields.iter().skip_while(|field| field.is_empty()).eq(titles.clone());
-        let rows = self.table.rows().filter(move |row| row.line > self.above && !(may_repeat && is_titles(row)));
+        let rows = self.table.rows().filter(|row| row.line > self.above);
         // A table in memory has no text, and only its sample.
         rows.chain(self.sample.iter().filter(|_| self.table.text.is_empty()).cloned())
     }
@@ -112,6 +108,9 @@ impl<'a> Body<'_, 'a> {
         if candidates.len() > 2 && candidates[0] == 0 && self.sample.len() >= MIN_ROWS && self.has_row_numbers() {
             candidates.remove(0);
         }
+        if candidates.len() > 2 {
+            candidates.retain(|column| !self.is_binary(*column));
+        }
         let (ends, is_open) = match (self.hints.columns, titles::ends(&self.titles), &candidates[..]) {
             (Some(chosen), ..) => (self.find(chosen)?, false),
             (None, Some(ends), _) => {
@@ -124,10 +123,56 @@ impl<'a> Body<'_, 'a> {
                 )
             }
             _ if matches!(self.titles.len(), 0 | 2) => ([0, 1], false),
-            (.., &[one, other]) => ([one, other], true),
+            (.., &[one, other]) => ([one, other], self.columns_of_declared_vertices() != [one, other]),
             _ => return Err(EdgeListError::UnknownColumns(self.all_columns())),
         };
+        if self.hints.columns.is_none() && self.has_further_vertices(ends) {
+            return Err(EdgeListError::UnknownColumns(self.all_columns()));
+        }
         Ok((ends, is_open.then(|| DOUBT.to_owned()).into_iter().chain(doubts::about_columns(self, ends)).collect()))
+    }
+
+    /// The fields of a column in the first rows, apart from missing ones.
+    fn cells(&self, column: usize) -> impl Iterator<Item = &str> + Clone {
+        self.sample.iter().map(move |row| row.field(column)).filter(|cell| !cell.is_empty() && !MISSING.contains(cell))
+    }
+
+    /// Whether a column says only yes or no.
+    fn is_binary(&self, column: usize) -> bool {
+        let has = |answer| self.cells(column).any(|cell| doubts::weight(cell) == Some(answer));
+        self.cells(column).all(|cell| matches!(doubts::weight(cell), Some(0.0 | 1.0)))
+            && (has(0.0) && has(1.0) || self.sample.len() >= MIN_ROWS)
+    }
+
+    /// The columns in which most fields are vertices. Small numbers are often vertices by chance, so a column of numbers counts only
+    /// below a name that leaves its meaning open.
+    fn columns_of(&self, is_vertex: impl Fn(&str) -> bool) -> Vec<usize> {
+        let has_vertices = |&column: &usize| {
+            let may_have_numbers = self.titles.get(column).is_some_and(|title| !titles::is_attribute(title));
+            let counts = |cell: &&str| is_vertex(cell) && (may_have_numbers || !is_number(cell));
+            !self.is_binary(column) && self.cells(column).filter(counts).count() * 2 > self.cells(column).count()
+        };
+        (0..self.titles.len().max(self.sample[0].fields.len())).filter(has_vertices).collect()
+    }
+
+    fn columns_of_declared_vertices(&self) -> Vec<usize> {
+        self.hints.declared.map_or_default(|declared| self.columns_of(|cell| declared.find(cell).is_some()))
+    }
+
+    /// Whether a third column has vertices too, as in `name,friend1,friend2`. Without declared vertices, those of the ends stand for them.
+    fn has_further_vertices(&self, ends: [usize; 2]) -> bool {
+        let columns = if self.hints.declared.is_some() {
+            self.columns_of_declared_vertices()
+        } else {
+            let names: HashSet<_> =
+                ends.iter().flat_map(|end| self.cells(*end)).filter(|cell| !is_number(cell)).collect();
+            self.columns_of(|cell| names.contains(cell))
+        };
+        // Numbers beside `source` and `target` are ids or properties of the edges.
+        let are_ends_certain = !self.titles.is_empty() && titles::is_certain_source(&self.titles, ends[0]);
+        let is_rival =
+            |column: &usize| !ends.contains(column) && !(are_ends_certain && self.cells(*column).all(is_number));
+        !self.has_vertex_rows() && columns.iter().any(is_rival)
     }
 
     /// Reads an edge from each row, or a vertex without one if its other end is missing.
@@ -142,8 +187,14 @@ impl<'a> Body<'_, 'a> {
             // The ends may have moved to other columns. Between spaces, an empty field cannot be seen.
             let (fields, titles) = (row.fields.len(), self.titles.len());
             let begins_with_ends = || columns == [0, 1] && row.fields.iter().take(2).all(|end| number(end).is_some());
-            if counts_fields && (fields > titles || fields < titles && self.table.is_spaced()) && !begins_with_ends() {
+            if counts_fields
+                && (fields > titles || fields < titles && self.table.separator.is_blank())
+                && !begins_with_ends()
+            {
                 return Err(EdgeListError::Fields { line: row.line, fields, titles });
+            }
+            if row.misquoted.iter().any(|column| columns.contains(column)) {
+                return Err(EdgeListError::NotAVertex(row.line, MISQUOTED));
             }
             let field = |column: usize| row.fields.get(column).cloned().unwrap_or_default();
             let names = match columns.map(field) {
@@ -196,11 +247,10 @@ impl<'a> Body<'_, 'a> {
     /// Why a table without a header row may not have an edge at the beginning of each row.
     fn doubt_without_titles(&self, graph: &EdgeList) -> Result<Option<String>, EdgeListError> {
         // The names may contain spaces, or the row may be a subject, a predicate and an object.
-        let is_word = |field: &str| field.contains(char::is_alphabetic) && !is_numeric(field);
-        if self.sample.iter().any(|row| is_word(row.field(2)) && !row.fields[..2].iter().all(|end| is_numeric(end))) {
+        if self.sample.iter().any(|row| is_word(row.field(2)) && !row.fields[..2].iter().all(|end| is_number(end))) {
             return Err(EdgeListError::UnknownColumns(self.all_columns()));
         }
-        let (first, is_spaced) = (&self.sample[0], self.table.is_spaced());
+        let (first, is_spaced) = (&self.sample[0], self.table.separator.is_blank());
         if let Some(Row { line, .. }) = self.sample.iter().find(|row| is_spaced && row.width != first.width) {
             return Ok(Some(format!(
                 "line {line} has more or fewer fields than the first edge; if that is right, pass --columns 1,2 \
@@ -228,8 +278,11 @@ impl<'a> Body<'_, 'a> {
 
     /// A name may begin like a comment, as hashtags do.
     fn doubt_about_comments(&self) -> Option<String> {
-        let above = if self.titles.is_empty() { self.sample[0].line } else { self.above };
-        let is_name = |line: &str| !self.table.is_data(line) && line.chars().nth(1).is_some_and(char::is_alphanumeric);
+        // Above the first edge, only a line with all its fields may be another.
+        let first = || self.table.commented_row().map_or(self.sample[0].line, |row| row.line - 1);
+        let above = if self.titles.is_empty() { first() } else { self.above };
+        let is_name =
+            |line: &str| self.table.is_comment(line) && line.chars().nth(1).is_some_and(char::is_alphanumeric);
         let (line, _) = (1..).zip(lines(self.table.text)).skip(above).find(|(_, line)| is_name(line))?;
         Some(format!("line {line} was skipped as a comment; if it begins with a name, put that in double quotes"))
     }

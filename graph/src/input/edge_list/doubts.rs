@@ -1,14 +1,15 @@
 //! Checks a reading by its result, whatever the format: do the columns fit together, and do the names look like vertices?
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
+use silhouette_table::{MISSING, simplified};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::{
     Shape,
     columns::Body,
-    ends::{MISSING, is_id},
-    titles::{self, WEIGHTS, is_attribute, simplified},
+    ends::is_id,
+    titles::{self, WEIGHTS, is_attribute},
 };
 use crate::{Vertices, input::table::Row, vertices::find_alike};
 
@@ -28,6 +29,7 @@ pub(super) fn about_columns(body: &Body<'_, '_>, ends: [usize; 2]) -> Vec<String
     }
     // A table with a row for every pair marks those without an edge by a weight of 0. Times may also begin with 0.
     let only_other = unused.first().copied().filter(|&column| unused.len() == 1 && !is_sorted(&rows, column));
+    let only_other = only_other.filter(|_| body.titles.is_empty() || has_every_pair(&rows, ends));
     if let Some(column) = body.titles.iter().position(|title| WEIGHTS.contains(&&*simplified(title))).or(only_other)
         && values(&rows, column).into_iter().any(|field| weight(field) == Some(0.0))
     {
@@ -37,6 +39,25 @@ pub(super) fn about_columns(body: &Body<'_, '_>, ends: [usize; 2]) -> Vec<String
         ));
     }
     doubts
+}
+
+/// Whether most rows have an end that is paired with every vertex of the other column. A party's rows show that for its own end.
+fn has_every_pair(rows: &[Row<'_>], ends: [usize; 2]) -> bool {
+    let mut partners = HashMap::<_, HashSet<_>>::new();
+    for [one, other] in rows.iter().map(|row| ends.map(|end| row.field(end))) {
+        partners.entry(one).or_default().extend([one, other]);
+        partners.entry(other).or_default().extend([one, other]);
+    }
+    let columns = ends.map(|end| values(rows, end));
+    let [firsts, seconds] = [1, 0].map(|other| {
+        partners
+            .iter()
+            .filter(|(_, partners)| partners.is_superset(&columns[other]))
+            .map(|(vertex, _)| *vertex)
+            .collect::<HashSet<_>>()
+    });
+    let is_complete = |row: &&Row<'_>| firsts.contains(row.field(ends[0])) || seconds.contains(row.field(ends[1]));
+    rows.iter().filter(is_complete).count() * 2 > rows.len()
 }
 
 /// The two ends of an edge are vertices of one graph, so no other column is more like one end than the other end is.

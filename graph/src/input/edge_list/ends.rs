@@ -5,14 +5,10 @@
 
 use std::{borrow::Cow, collections::HashMap};
 
-use super::{EdgeList, EdgeListError, Hints};
-use crate::{
-    input::table::{SPREADSHEET_ERRORS, is_digits, is_numeric},
-    vertices::number,
-};
+use silhouette_table::{MISSING, SPREADSHEET_ERRORS, is_number};
 
-/// What programs write for a missing value.
-pub(super) const MISSING: [&str; 9] = ["NA", "N/A", "NaN", "nan", "NULL", "null", "None", "<NA>", "\\N"];
+use super::{EdgeList, EdgeListError, Hints};
+use crate::{input::table::is_digits, vertices::number};
 
 /// A line, and the ends of its edge. A vertex without an edge is written as a loop.
 type Ends<'a> = Result<(usize, [Cow<'a, str>; 2]), EdgeListError>;
@@ -55,7 +51,7 @@ fn named_graph<'a>(
     }
     // Less than a third of the ends.
     let has_few_words = words * 3 < edges.len() * 2;
-    let has_only_numbers = names.iter().all(|name| is_numeric(name));
+    let has_only_numbers = names.iter().all(|name| is_number(name));
     // The punctuation of a format is in many names. Below a header row, a few such names have only been cut off.
     let may_be_cut_off = is_titled && names.iter().filter(|name| is_syntax(name)).count() <= names.len().div_ceil(4);
     for (name, line) in names.iter().map(AsRef::as_ref).zip(lines) {
@@ -120,5 +116,5 @@ fn is_time(name: &str) -> bool {
 }
 
 fn is_rounded(name: &str) -> bool {
-    (name.contains("e+") || name.contains("E+")) && is_numeric(name) && number(name).is_none()
+    (name.contains("e+") || name.contains("E+")) && is_number(name) && number(name).is_none()
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use silhouette_table::TableError;
 use silhouette_text::DecodeError;
 
 /// Why a file is not an edge list.
@@ -39,6 +40,9 @@ pub enum EdgeListError {
         /// The number of column names.
         titles: usize,
     },
+    /// The table's separator or header row is unclear.
+    #[error(transparent)]
+    Unclear(#[from] TableError),
     /// A quoted field does not end.
     #[error("line {0} opens a quote that is never closed")]
     OpenQuote(usize),

@@ -5,12 +5,12 @@ use std::{
     collections::{HashMap, HashSet},
 };
 
-use silhouette_table::RowError;
+use silhouette_table::{Keys, Layout, MISQUOTED, RowError};
 use silhouette_text::lines;
 
 use super::{
     Columns, EdgeList, EdgeListError, Hints, Read, Reading, columns::Body, doubts::weight, ends, formats::NETWORKX,
-    metis::is_metis, titles,
+    metis::is_metis,
 };
 use crate::{
     Vertices,
@@ -71,7 +71,8 @@ impl Shape {
         let rows = (1..).zip(rows).filter_map(|(line, row)| Row::new(line, row.iter().map(Cow::from).collect()));
         let (titles, sample): (_, Vec<_>) = (titles.iter().map(Cow::from).collect(), rows.collect());
         sample.first().ok_or(EdgeListError::Empty)?;
-        shape(&Body { table: &Table::new(""), titles, above: 0, sample, hints }, is_array)
+        let table = &Table::new("", Layout::default(), &Keys::Names);
+        shape(&Body { table, titles, above: 0, sample, hints }, is_array)
     }
 }
 
@@ -79,9 +80,11 @@ impl Shape {
 pub(super) fn read(table: &Table<'_>, hints: Hints<'_>) -> Read {
     match table.bad_row() {
         Some((line, RowError::OpenQuote)) => return Err(EdgeListError::OpenQuote(line)),
+        Some((line, RowError::EscapedQuote)) => return Err(EdgeListError::NotAVertex(line, MISQUOTED)),
         Some((line, RowError::TooWide(limit))) => return Err(EdgeListError::TooWide { line, limit }),
         None => {}
     }
+    table.check(0)?;
     let body = body(table, hints)?;
     if let Some(read) = neighbours(&body) {
         return read;
@@ -149,24 +152,14 @@ fn shape(body: &Body<'_, '_>, is_array: bool) -> Result<(Shape, Vec<String>), Ed
 /// Separates the header row, or a line with sizes, from the rows.
 fn body<'t, 'a>(table: &'t Table<'a>, hints: Hints<'t>) -> Result<Body<'t, 'a>, EdgeListError> {
     let mut sample: Vec<_> = table.rows().take(SAMPLE_ROWS).collect();
-    let chosen = hints.columns.and_then(|chosen| chosen.find_titles(table, &sample));
-    let (above, titles) = match chosen.or_else(|| titles::find(table, &sample)) {
+    let (above, titles) = match table.header() {
         Some(row) => (row.line, row.fields),
         None if is_metis(table, is_ragged(sample.get(1..).unwrap_or_default())) => return Err(EdgeListError::Metis),
         None => (sample.first().filter(|first| has_sizes(table, first)).map_or(0, |first| first.line), Vec::new()),
     };
-    sample.retain(|row| row.line > above && row.fields != titles);
-    let first = sample.first().ok_or(EdgeListError::Empty)?;
-    let is_quoted = lines(table.text).nth(first.line - 1).is_some_and(|line| line.starts_with('"'));
-    let mut body = Body { table, titles, above, sample, hints };
-    // R gives its row names no column name.
-    let names: HashSet<_> = body.sample.iter().map(|row| &row.fields[0]).collect();
-    let has_row_names = body.has_row_numbers() || is_quoted && names.len() == body.sample.len();
-    let lacks_a_title = body.sample.iter().all(|row| row.fields.len() == body.titles.len() + 1);
-    if !body.titles.is_empty() && lacks_a_title && has_row_names {
-        body.titles.insert(0, Cow::Borrowed(""));
-    }
-    Ok(body)
+    sample.retain(|row| row.line > above);
+    sample.first().ok_or(EdgeListError::Empty)?;
+    Ok(Body { table, titles, above, sample, hints })
 }
 
 /// The numbers that a row begins with.

@@ -1,8 +1,10 @@
-//! Finds the column names of a table, and among them those of an edge's ends.
+//! Finds the columns of an edge's ends by their names.
 
 use std::borrow::Cow;
 
-use crate::input::table::{FIRST_ROWS, Row, Table, is_digits, is_numeric};
+use silhouette_table::simplified;
+
+use crate::input::table::Row;
 
 /// Words for the first end of an edge, and words for the second. Column names may add the same text to both: `SourceId`
 /// and `TargetId`.
@@ -44,53 +46,14 @@ const VERTEX_WORDS: [&str; 21] = [
     "email", "mail", "account", "customer", "employee", "student", "patient", "author", "full",
 ];
 
-/// Finds the header row, given the first rows of a table. It may be a comment.
-pub(super) fn find<'a>(table: &Table<'a>, rows: &[Row<'a>]) -> Option<Row<'a>> {
-    // An export may have notes above its header row.
-    let notes = rows.iter().take(FIRST_ROWS).take_while(|row| row.fields.len() == 1).count();
-    let (first, below) = rows[notes..].split_first()?;
-    if are_titles(first, below) {
-        return Some(first.clone());
-    }
-    let comment = table.last_comment().filter(|comment| comment.fields.len() == first.fields.len())?;
-    let are_all_known = || candidates(&comment.fields).len() == 2;
-    (ends(&comment.fields).is_some() && are_all_known() && !comment.fields.iter().any(|title| is_numeric(title)))
-        .then_some(comment)
-}
-
-/// Whether the first row of a table is a header row.
-pub(crate) fn are_titles(first: &Row<'_>, below: &[Row<'_>]) -> bool {
-    // Tables that were joined repeat their header row.
-    let below: Vec<_> = below.iter().filter(|row| row.fields != first.fields).collect();
-    let cells = || below.iter().flat_map(|row| &row.fields);
-    let differs = |test: fn(&str) -> bool| {
-        let is_uniform =
-            |column: usize| below.iter().all(|row| row.fields.get(column).is_some_and(|field| test(field)));
-        !below.is_empty() && !first.fields.iter().any(|field| test(field)) && (0..first.fields.len()).any(is_uniform)
-    };
-    // pandas gives row numbers no column name, and numbers the columns of a frame that has none.
-    let has_row_numbers = first.fields[0].is_empty() && below.iter().any(|row| !row.fields[0].is_empty());
-    let is_unlike = |row: &&Row<'_>| {
-        let has_names = !row.fields.iter().take(2).any(|field| is_numeric(field));
-        row.fields.len() == first.fields.len()
-            && (has_names || row.fields.iter().skip(2).any(|field| !is_digits(field)))
-    };
-    let is_numbered = numbers_columns(first) && !below.is_empty() && below.iter().all(is_unlike);
-    if has_row_numbers || is_numbered || differs(is_numeric) || differs(|field| field.contains('@')) {
-        return true;
-    }
-    if first.fields.iter().any(|title| is_numeric(title) || cells().any(|cell| cell == title)) {
-        return false;
-    }
+/// Whether a row names the ends of an edge. Vertices may be called `node1` and `node2` too, but then the other cells look like that.
+pub(super) fn surely_name_ends(titles: &[Cow<'_, str>], cells: &[&str]) -> bool {
     let letters = |text: &str| text.replace(|character: char| !character.is_alphabetic(), "");
     let is_unlike_vertices = |[one, _]: [usize; 2]| {
-        let title = &first.fields[one];
-        title.len() > 1 && !below.is_empty() && !cells().any(|cell| letters(cell) == letters(title))
+        let title = titles[one].trim();
+        title.len() > 1 && !cells.is_empty() && !cells.iter().any(|cell| letters(cell) == letters(title))
     };
-    let is_title = |title: &Cow<'_, str>| is_attribute(title) || is_vertex_word(title);
-    pair(&first.fields, &ROLES).is_some()
-        || pair(&first.fields, &MARKS).is_some_and(is_unlike_vertices)
-        || first.fields.iter().all(is_title)
+    pair(titles, &ROLES).is_some() || pair(titles, &MARKS).is_some_and(is_unlike_vertices)
 }
 
 /// Whether a row is `0,1,2` and so on.
@@ -158,9 +121,4 @@ fn pair(titles: &[Cow<'_, str>], words: &[(&[&str], &[&str])]) -> Option<[usize;
         }
         found.into_iter().min().map(|(_, columns)| columns)
     })
-}
-
-/// Only the letters and digits, in lower case.
-pub(crate) fn simplified(title: &str) -> String {
-    title.chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }

@@ -28,7 +28,8 @@ fn look_up(name: &str, flags: &str, content: &str) -> Result<Vec<String>, String
 }
 
 /// Files with the pairs `alice` = 3 and `bob` = 5, and the flags that select them.
-const FILES: [(&str, &str, &str); 22] = [
+const FILES: [(&str, &str, &str); 23] = [
+    ("years.csv", "name,2027", "name,2026,2027\nalice,1,3\nbob,2,5\n"),
     ("feed.csv", "1,2", "# A feed\n\"alice\", \"3\"\n\"bob\", \"5\"\n\x1a"),
     ("r.tsv", "--header", "\"name\"\t\"count\"\n\"alice\"\t3\n\"bob\"\t5\n"),
     ("wide.csv", "Name,Staff", "Name,Seat,Staff\nalice,\"Bern, Switzerland\",3\nbob,\"Graz, Austria\",5\n"),

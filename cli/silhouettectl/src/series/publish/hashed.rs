@@ -11,6 +11,7 @@ use silhouette_client::{Progress, PublishHashed, PublishStep, lists::KeyKind};
 use super::{Publish, with_baseline};
 use crate::{
     failure::{Exit, Failure},
+    input::Format,
     round::hashed_list::validity,
     series::{parse_public_key, signing_key, warn_of_ignored_public_key},
     session::Session,
@@ -135,15 +136,8 @@ impl Publish {
 
     /// Refuses the flags that apply only to lists without `--keys`, and names what replaces each.
     fn refuse_unused_flags(&self) -> Result<(), Failure> {
-        let layout = self.format.layout;
         let unused = [
-            (
-                layout.format.is_some(),
-                "--format",
-                "the format is detected, and --column chooses the columns of a table",
-            ),
-            (layout.header, "--header", "select the column by its name instead, with --column NAME"),
-            (layout.no_header, "--no-header", "a valid key in the first row is published anyway"),
+            (self.format.layout.format == Some(Format::Jsonl), "--format jsonl", "a JSON array of keys needs no flag"),
             (self.format.pairs.is_some(), "--pairs", "use --min-keys N to detect a file that was cut off"),
             (self.full_hint, "--full-hint", "hashed lists have the small hint, so leave it out"),
         ];

@@ -82,7 +82,7 @@ impl Publish {
         let (reader, length) = open(from, body).await.map_err(|cause| source.blame(from.unreadable(cause)))?;
         let bar = Arc::new(Bar::of_reading(session.terminal, length));
         let meter = Meter::new(session.terminal, &bar);
-        let api_keys = secrets.api_keys();
+        let (api_keys, flags, implied) = (secrets.api_keys(), self.format.layout, from.format());
         // On another thread, so that Ctrl-C works meanwhile.
         let reading = spawn_blocking(move || {
             let (limit, mut checks) = (SizeLimit::half_of_memory(), 0);
@@ -99,7 +99,8 @@ impl Publish {
                 has_leak.update(|before| before || api_keys.occur_in(text.as_bytes()));
                 value_type.parse_field(text).map(Vec::from).map_err(|error| error.to_string())
             };
-            let read = compilation.read_file(MeteredReader(reader, &meter), columns.as_ref(), parse_value, on_progress);
+            let layout = flags.of_table(implied, columns.as_ref());
+            let read = compilation.read_file(MeteredReader(reader, &meter), layout, parse_value, on_progress);
             (read, has_leak.get())
         });
         let (read, has_leak) = reading.await.map_err(io::Error::other)?;

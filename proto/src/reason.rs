@@ -129,7 +129,7 @@ reasons! {
         PublicationDiffers = "PUBLICATION_DIFFERS", AlreadyExists;
         /// The commit's chunk count, pair count or digest does not match the uploaded chunks.
         PublicationIncomplete = "PUBLICATION_INCOMPLETE", InvalidArgument;
-        /// A publication stream does not start with a header, has a second one, or ends before its commit.
+        /// A publication stream lacks its header or commit, or has two headers or too many tiny chunks.
         StreamMalformed = "STREAM_MALFORMED", InvalidArgument;
         /// The round lists its workers by name, and this worker is not one of them.
         WorkerNotExpected = "WORKER_NOT_EXPECTED", FailedPrecondition;

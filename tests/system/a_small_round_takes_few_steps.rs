@@ -169,7 +169,7 @@ async fn a_download_that_waits_in_vain_gives_way_to_a_watch() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_publication_in_other_chunks_is_compared_by_its_content() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
-    let clients = [cluster.client()?, cluster.client_builder().chunk_bytes(1_000).build()?];
+    let clients = [cluster.client()?, cluster.client_builder().chunk_bytes(2_048).build()?];
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(2), 200);
     let reversed: Vec<_> = pairs.iter().rev().cloned().collect();
     for (number, first) in clients.iter().enumerate() {

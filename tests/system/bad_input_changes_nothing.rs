@@ -3,6 +3,7 @@
 mod malformed;
 mod publications;
 mod retrievals;
+mod tiny_chunks;
 
 use std::collections::BTreeSet;
 

@@ -12,6 +12,9 @@ use crate::{
     settings::Settings,
 };
 
+/// Nodes refuse a long run of chunks below 256 bytes. From this size on, no two chunks in a row are that short.
+const MIN_CHUNK_BYTES: usize = 2 << 10;
+
 /// Builds a [`Client`]; every setting but the endpoints has a default.
 ///
 /// ```
@@ -115,10 +118,11 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the approximate size of an upload's chunks in bytes; 256 KiB by default. The server accepts up to 1 MiB.
+    /// Sets the approximate size of an upload's chunks in bytes; 256 KiB by default, and at least 2 KiB. The server accepts up
+    /// to 1 MiB.
     #[must_use]
     pub fn chunk_bytes(mut self, bytes: usize) -> Self {
-        self.settings.chunk_bytes = bytes.max(1);
+        self.settings.chunk_bytes = bytes.max(MIN_CHUNK_BYTES);
         self
     }
 

@@ -31,7 +31,13 @@ const KEEPALIVE: Duration = Duration::from_secs(20);
 
 /// Flow-control window of a client connection. The node does not read a publication stream while it waits for its turn.
 /// The stream's window must be smaller than this one, or the stream would block other calls on its connection.
-const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
+///
+/// h2 also closes a connection once its unread frames, each counted as 256 bytes less its length, exceed half of this window, and
+/// hyper has no setting for that. A stream's window holds 32,768 chunks of 8 bytes, which may all arrive before the node has read
+/// enough of them to refuse the stream.
+const CONNECTION_WINDOW_BYTES: u32 = 64 * STREAM_WINDOW_BYTES;
+/// The same on a mirror, which takes no publications.
+const MIRROR_CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 /// Maximum size of a call's headers, in bytes: far more than the client sends, and what HTTP/2 libraries allow.
 const HEADER_BYTES: u32 = 16 << 10;
 
@@ -87,13 +93,15 @@ pub(crate) async fn serve_clients(
         .prepare();
     let browsers = web.map(|listener| serve_browsers(listener, &node, services.clone(), layer.for_browsers()));
     // No member forwards calls to a mirror, and it has little memory for each connection.
-    let small =
-        || builder().max_frame_size(MIRROR_FRAME_BYTES).max_concurrent_streams(limits.calls_per_connection.get());
-    let server = if is_mirror { small() } else { builder() };
-    let server = server
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .layer(layer);
+    let server = if is_mirror {
+        builder()
+            .max_frame_size(MIRROR_FRAME_BYTES)
+            .max_concurrent_streams(limits.calls_per_connection.get())
+            .initial_connection_window_size(MIRROR_CONNECTION_WINDOW_BYTES)
+    } else {
+        builder().initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+    };
+    let server = server.initial_stream_window_size(STREAM_WINDOW_BYTES).layer(layer);
     let stop = leaving.clone();
     let serve = |connection: Connection| {
         let lifetime = Lifetime::draw(&limits, connection.is_extra());

@@ -225,6 +225,7 @@ impl PublishStream {
     }
 
     fn handle_chunk(&mut self, chunk: EncodedChunk) -> Result<Option<Event>, ApiError> {
+        self.upload_state.check_length(chunk.chunk.len())?;
         match self.upload_state.chunk(chunk.sequence)? {
             Arrival::Next if self.target.mode == UploadMode::Publishing => {
                 check_chunk(&self.target, &chunk)?;

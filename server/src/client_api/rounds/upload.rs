@@ -2,6 +2,11 @@
 
 use crate::{client_api::validate::Commit, error::ApiError, state::Rejection};
 
+/// A shorter chunk is tiny. HTTP/2 libraries take a flood of such frames for an attack, and close its connection.
+const TINY_CHUNK_BYTES: usize = 256;
+/// The most tiny chunks in a row. `rounds.proto` states both numbers.
+const MAX_TINY_CHUNKS: u32 = 1_000;
+
 /// The state of one stream after its header.
 #[derive(Debug)]
 pub(crate) struct UploadState {
@@ -9,6 +14,8 @@ pub(crate) struct UploadState {
     next: u64,
     /// All chunks before this one are applied.
     durable: u64,
+    /// How many of the latest chunks were all tiny.
+    tiny_chunks: u32,
     /// Set once nothing more is read: what is left to do when all chunks are applied.
     end: Option<StreamEnd>,
 }
@@ -38,7 +45,7 @@ pub(crate) enum Arrival {
 impl UploadState {
     /// A stream that continues at chunk `next`.
     pub(crate) const fn resume(next: u64) -> Self {
-        Self { next, durable: next, end: None }
+        Self { next, durable: next, tiny_chunks: 0, end: None }
     }
 
     /// The next expected chunk.
@@ -54,6 +61,17 @@ impl UploadState {
     /// Whether to read more.
     pub(crate) const fn is_open(&self) -> bool {
         self.end.is_none()
+    }
+
+    /// Notes the length of a chunk, and refuses a stream of tiny ones.
+    pub(crate) const fn check_length(&mut self, bytes: usize) -> Result<(), ApiError> {
+        self.tiny_chunks = if bytes < TINY_CHUNK_BYTES { self.tiny_chunks + 1 } else { 0 };
+        if self.tiny_chunks > MAX_TINY_CHUNKS {
+            let why =
+                "it has more than 1,000 chunks in a row below 256 bytes; put about 256 KiB of pairs into each chunk";
+            return Err(ApiError::StreamMalformed { why });
+        }
+        Ok(())
     }
 
     /// Accepts a chunk, unless an earlier one is missing.
@@ -119,6 +137,14 @@ mod tests {
         assert!(upload_state.applied(1));
         assert!(upload_state.applied(2));
         assert_eq!((upload_state.next(), upload_state.durable()), (2, 2));
+    }
+
+    #[test]
+    fn only_tiny_chunks_in_a_row_are_refused() {
+        let mut upload_state = UploadState::resume(0);
+        let lengths = [&[255; 1_000][..], &[256], &[255; 1_000]].concat();
+        assert_eq!(lengths.into_iter().try_for_each(|bytes| upload_state.check_length(bytes)), Ok(()));
+        assert!(upload_state.check_length(255).is_err());
     }
 
     #[test]

@@ -230,6 +230,19 @@ async fn a_feed_is_downloaded_with_the_proxy_settings_that_curl_accepts() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_a_final_chunked_coding_marks_the_end_of_a_download() -> Result<()> {
+    let (publisher, feed) = (Publisher::new().await?, Site::start(None).await?);
+    for (path, codings) in [("/identity", "identity"), ("/first", "chunked, identity")] {
+        let cut = format!("HTTP/1.1 200 OK\r\nTransfer-Encoding: {codings}\r\n\r\ns0.example\ns1.exa");
+        refused(&download(&publisher, &feed.route(path, cut), "--keys domain").await?, 2, &["cut off after"])?;
+    }
+    let whole = first_chunk("s0.example\ns1.example").replace("chunked", "identity, Chunked") + "0\r\n\r\n";
+    download(&publisher, &feed.route("/last", whole), "--keys domain").await?.succeeded()?;
+    publisher.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_failed_cut_or_oversized_download_leaves_the_old_list_in_service() -> Result<()> {
     let (publisher, feed, list) = (Publisher::new().await?, Site::start(None).await?, domains(0..100));
     let whole = response("200 OK", &list);

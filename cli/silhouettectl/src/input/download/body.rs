@@ -9,7 +9,7 @@ use std::{
 use flate2::{read::MultiGzDecoder, write};
 use indicatif::BinaryBytes;
 use reqwest::{
-    Response, Version,
+    Response,
     header::{CONTENT_ENCODING, TRANSFER_ENCODING},
 };
 use silhouette_text::GZIP;
@@ -181,7 +181,10 @@ impl Body {
     /// with an empty one, and TLS with a notification.
     fn marks_its_end(&self) -> bool {
         let response = &self.response;
-        let is_chunked = response.version() == Version::HTTP_11 && response.headers().contains_key(TRANSFER_ENCODING);
+        // Only the last transfer coding frames the body (RFC 9112, section 6.3).
+        let codings = response.headers().get_all(TRANSFER_ENCODING).iter().next_back();
+        let last_coding = codings.and_then(|codings| codings.to_str().ok()?.rsplit(',').next());
+        let is_chunked = last_coding.is_some_and(|coding| coding.trim().eq_ignore_ascii_case("chunked"));
         self.length.is_some() || self.first_bytes == GZIP || is_chunked || response.url().scheme() == "https"
     }
 }

@@ -36,11 +36,29 @@ use tower::util::MapResponseLayer;
 
 use crate::{
     consensus::ProposeError,
-    error::ApiError,
+    error::{ApiError, RoundName},
     node::{Member, NodeHandle},
     sealing::SealError,
-    state::{Command, EncodingPlanError, FieldViolation, Rejection, Reply, State},
+    state::{Command, EncodingPlanError, FieldViolation, Phase, Rejection, Reply, Round, State},
 };
+
+/// Finds a round that was neither deleted nor expired. The error tells these from a mistyped name while their tombstone exists.
+fn find_round<'a>(state: &'a State, name: &RoundName) -> Result<&'a Round, ApiError> {
+    let live = match name {
+        RoundName::Id(id) => state.round_by_id(id),
+        RoundName::Uid(uid) => state.live_round(*uid),
+    };
+    live.ok_or_else(|| {
+        let ended = match name {
+            RoundName::Id(id) => state.tombstone(id),
+            RoundName::Uid(uid) => state.round(*uid),
+        };
+        match ended.as_deref().map(Round::phase) {
+            Some(Phase::Ended { cause, .. }) => ApiError::RoundEnded { round: name.clone(), cause: *cause },
+            _ => ApiError::RoundNotFound { round: name.clone() },
+        }
+    })
+}
 
 /// The services of the client address. On a mirror, all but `Retrieval` refuse their calls. Fails if the operating system cannot start threads.
 pub fn routes(node: NodeHandle) -> io::Result<Routes> {

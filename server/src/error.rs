@@ -16,7 +16,7 @@ pub(crate) use status::{PUSHBACK, REVOKED};
 
 use crate::{
     ids::{ClusterId, InstanceId, LogIndex, MemberId, RoundId, RoundUid, WorkerName},
-    state::{FieldViolation, MemorySize, PhaseName, Rejection},
+    state::{EndCause, FieldViolation, MemorySize, PhaseName, Rejection},
 };
 
 /// A round, as the caller identified it.
@@ -40,6 +40,9 @@ pub enum ApiError {
         /// The id or uid from the call.
         round: RoundName,
     },
+    /// The round with this id or uid was deleted or has expired, and its name is still blocked.
+    #[error("round {round} {}", match .cause { EndCause::Deleted => "was deleted", EndCause::Expired => "has expired" })]
+    RoundEnded { round: RoundName, cause: EndCause },
     /// No round of this series is Ready.
     #[error("no list of series {series} is served here; check its name, and that it has been published")]
     SeriesNotFound { series: RoundId },
@@ -133,7 +136,7 @@ pub enum ApiError {
         /// The length of the download, in bytes.
         total: u64,
     },
-    /// A publication stream is not a header, then chunks, then a commit.
+    /// A publication stream is not a header, then chunks, then a commit, or has too many tiny chunks.
     #[error("malformed publication stream: {why}")]
     StreamMalformed { why: &'static str },
     /// A message cannot be decoded, or is too large.

@@ -222,6 +222,28 @@ async fn members_are_added_and_removed_by_commands() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_round_that_was_deleted_or_has_expired_says_so() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let control = cluster.control();
+    control.run(&["round", "start", "a", "--workers=1"]).await?.succeeded()?;
+    control.run(&["round", "delete", "a", "--yes"]).await?.succeeded()?;
+    control.run(&["round", "start", "b", "--workers=1", "--retention=1s"]).await?.succeeded()?;
+    control.run_with_input(&["round", "publish", "b", "--worker=w0", "--from=-"], "key\t1\n").await?.succeeded()?;
+    for (id, message) in [("a", "round a was deleted"), ("b", "round b has expired")] {
+        for command in [&["round", "describe", id][..], &["round", "get", id, "key"]] {
+            eventually(message, async || {
+                let stderr = control.run(command).await?.stderr;
+                ensure!(stderr.contains(message) && stderr.contains("ROUND_NOT_FOUND"), "{stderr}");
+                Ok(())
+            })
+            .await?;
+        }
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn several_rounds_are_deleted_at_once_unless_one_of_them_is_mistyped() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let control = cluster.control();

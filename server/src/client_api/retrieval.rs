@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status, metadata::AsciiMetadataValue};
 
 use super::{
+    find_round,
     validate::{self, RoundQuery, round_name},
     wire,
 };
@@ -208,7 +209,12 @@ async fn servable_round(
     };
     let found = match find() {
         // This node may be behind. Every other answer is about a Ready round, which never changes.
-        Err(ApiError::RoundNotFound { .. } | ApiError::RoundNotReady { .. } | ApiError::RoundFailed { .. }) => {
+        Err(
+            ApiError::RoundNotFound { .. }
+            | ApiError::RoundEnded { .. }
+            | ApiError::RoundNotReady { .. }
+            | ApiError::RoundFailed { .. },
+        ) => {
             member.read_index().await?;
             find()
         }
@@ -390,11 +396,7 @@ fn find_servable<T>(
     name: &RoundName,
     held: impl FnOnce(RoundUid) -> Option<T>,
 ) -> Result<ServableRound<T>, ApiError> {
-    let round = match name {
-        RoundName::Id(id) => state.round_by_id(id),
-        RoundName::Uid(uid) => state.live_round(*uid),
-    };
-    let round = round.ok_or_else(|| ApiError::RoundNotFound { round: name.clone() })?;
+    let round = find_round(state, name)?;
     let id = round.id().clone();
     let agreed = match round.phase() {
         Phase::Ready(agreed) => agreed,

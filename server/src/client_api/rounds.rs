@@ -23,7 +23,7 @@ use start::Starts;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{
-    forward,
+    find_round, forward,
     forward::{Forwarder, Route, Traffic},
     validate::{other_uid, round_name, uid},
     wire,
@@ -35,7 +35,7 @@ use crate::{
     ids::RoundUid,
     node::{Member, NodeHandle},
     sealing::{self, SealError},
-    state::{Phase, Reply, Round, State},
+    state::{Phase, Reply, State},
 };
 
 /// Messages of a stream to a client.
@@ -78,7 +78,7 @@ impl Rounds for RoundsService {
         let local = |member: Member, request: v1::StartRoundRequest| async move {
             let uid = self.starts.start(&member, &caller, &request, start::Confirmation::ByReadIndex).await?;
             let state = member.consensus.state();
-            let round = wire::round_for(&state, find(&state, &RoundName::Uid(uid))?, &request.only_worker);
+            let round = wire::round_for(&state, find_round(&state, &RoundName::Uid(uid))?, &request.only_worker);
             Ok(v1::StartRoundResponse { round: Some(round) })
         };
         let forward = |leader, request| async move { RoundsClient::new(leader).start_round(request).await };
@@ -214,12 +214,12 @@ async fn seal(
         }
     }
     let state = member.consensus.state();
-    Ok(v1::SealRoundResponse { round: Some(wire::round(&state, find(&state, &RoundName::Uid(uid))?)) })
+    Ok(v1::SealRoundResponse { round: Some(wire::round(&state, find_round(&state, &RoundName::Uid(uid))?)) })
 }
 
 /// Whether a round can still be sealed; an error if it has failed.
 fn is_open(state: &State, uid: RoundUid) -> Result<bool, ApiError> {
-    let round = find(state, &RoundName::Uid(uid))?;
+    let round = find_round(state, &RoundName::Uid(uid))?;
     match round.phase() {
         Phase::Open => Ok(true),
         Phase::Failed { reason, .. } => Err(ApiError::RoundFailed { id: round.id().clone(), why: reason.clone() }),
@@ -266,7 +266,7 @@ async fn get(
     member.read_index().await?;
     let state = member.consensus.state();
     caller.check_round(&state, &name)?;
-    let round = wire::round_for(&state, find(&state, &name)?, &request.only_worker);
+    let round = wire::round_for(&state, find_round(&state, &name)?, &request.only_worker);
     Ok(v1::GetRoundResponse { round: Some(round) })
 }
 
@@ -336,15 +336,6 @@ impl Page {
         }
         page
     }
-}
-
-/// Finds a round that was neither deleted nor expired.
-fn find<'a>(state: &'a State, name: &RoundName) -> Result<&'a Round, ApiError> {
-    let round = match name {
-        RoundName::Id(id) => state.round_by_id(id),
-        RoundName::Uid(uid) => state.live_round(*uid),
-    };
-    round.ok_or_else(|| ApiError::RoundNotFound { round: name.clone() })
 }
 
 #[cfg(test)]

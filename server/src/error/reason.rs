@@ -11,6 +11,7 @@ impl ApiError {
             Self::Passing(refusal) => refusal.reason(),
             Self::Rejected(rejection) => of_rejection(rejection),
             Self::RoundNotFound { .. }
+            | Self::RoundEnded { .. }
             | Self::NotAList { .. }
             | Self::SeriesNotFound { .. }
             | Self::NotMirrored { .. }

@@ -35,7 +35,9 @@ impl ApiError {
     pub fn metadata(&self) -> Metadata {
         match self {
             Self::Rejected(rejection) => of_rejection(rejection),
-            Self::RoundNotFound { round } | Self::NotAList { round } => of_round(round),
+            Self::RoundNotFound { round } | Self::RoundEnded { round, .. } | Self::NotAList { round } => {
+                of_round(round)
+            }
             Self::OnlyAtNodes { id }
             | Self::EncodingMismatch { id }
             | Self::RoundPlain { id }

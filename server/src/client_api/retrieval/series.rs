@@ -122,7 +122,8 @@ async fn newest_round(
         // This names the members that hold it, unless it has been deleted meanwhile.
         let name = RoundName::Uid(newest.uid);
         match servable_round(member, caller, &name).and_then(|list| with_parts(member, caller, list)).await {
-            Err(ApiError::RoundNotFound { .. }) if member.consensus.state().live_round(newest.uid).is_none() => {}
+            Err(ApiError::RoundNotFound { .. } | ApiError::RoundEnded { .. })
+                if member.consensus.state().live_round(newest.uid).is_none() => {}
             answer => return Ok((answer?, !is_confirmed)),
         }
     }

@@ -50,7 +50,7 @@ pub(super) async fn begin(member: &Member, caller: &Caller, header: &Header) -> 
 /// The state machine decides again when entries are applied. This check keeps pairs out of the log that would be
 /// rejected anyway, above all those of a round whose key was destroyed.
 pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiError> {
-    let round = super::find(state, &RoundName::Uid(header.uid))?;
+    let round = super::find_round(state, &RoundName::Uid(header.uid))?;
     let mode = match (round.phase(), upload_of(round, &header.worker)) {
         (_, Some(_)) => UploadMode::Published,
         (Phase::Open, None) => UploadMode::Publishing,

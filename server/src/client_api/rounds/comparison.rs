@@ -74,7 +74,7 @@ enum Earlier {
 }
 
 fn earlier(state: &State, header: &Header) -> Result<Earlier, ApiError> {
-    let round = super::find(state, &RoundName::Uid(header.uid))?;
+    let round = super::find_round(state, &RoundName::Uid(header.uid))?;
     let upload = upload_of(round, &header.worker).ok_or_else(|| ApiError::closed(round.id(), round.phase().name()))?;
     Ok(match (round.committed(&header.worker), round.secret.receipts.get(&header.worker)) {
         (Some(published), _) => Earlier::Committed(published.clone()),

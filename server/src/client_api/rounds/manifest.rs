@@ -2,7 +2,7 @@
 
 use silhouette_proto::{MAX_LIST_PARTS, SERIES_WORKER, v1};
 
-use super::find;
+use super::find_round;
 use crate::{
     access::Caller,
     client_api::{
@@ -43,6 +43,6 @@ pub(super) async fn attach(
         member.propose(Command::AttachManifest { uid, manifest, replaces, parts, expires_ms, pruning }).await?;
     }
     let state = member.consensus.state();
-    let round = wire::round(&state, find(&state, &RoundName::Uid(uid))?);
+    let round = wire::round(&state, find_round(&state, &RoundName::Uid(uid))?);
     Ok(v1::AttachManifestResponse { round: Some(round), pruned: pruning.is_some() })
 }

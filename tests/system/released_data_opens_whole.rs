@@ -15,8 +15,10 @@
 //! | `format-7.tar.xz` | 0.7 (d94da2fa) | cluster version 7, killed: manifests with the sizes of allowlists, and a finished and a half-finished graph run that denoise |
 //! | `format-8.tar.xz` | 0.8 (5f3fdd8e) | cluster version 7, killed: a finished graph run with a ceiling, and a member that has stopped because it is ahead of its leader |
 //! | `format-9.tar.xz` | 0.9 (8f41818d) | cluster version 7, killed: rounds of each kind with default flags, ended rounds, a recovered cluster, and a survivor that was killed during its recovery |
+//! | `format-10.tar.xz` | 0.10 (ebb55650) | cluster version 8, killed: chosen layouts, receipts, rounds that are small, have grown or could not grow, a member that is behind, and two members that a survivor has given up |
 
 mod conversion;
+mod format_10;
 mod format_5;
 mod format_6;
 mod format_7;
@@ -113,12 +115,17 @@ impl Opened {
 
     /// Starts the nodes that do not run, and waits until the cluster has raised its version and every node has converted its files.
     pub(crate) async fn start(&mut self) -> Result<()> {
+        self.start_at(MINIMUM_VERSION).await
+    }
+
+    /// The same for a cluster that is to have this version.
+    async fn start_at(&mut self, version: u32) -> Result<()> {
         for index in 0..3 {
             if !self.cluster.node(index).is_up() {
                 self.cluster.node_mut(index).start().await?;
             }
         }
-        self.cluster.reaches_version(MINIMUM_VERSION).await?;
+        self.cluster.reaches_version(version).await?;
         self.cluster.settled().await?;
         for node in self.cluster.nodes() {
             converted(node.data()).await?;

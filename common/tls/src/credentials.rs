@@ -21,7 +21,7 @@ use silhouette_text::SizeLimit;
 use zeroize::Zeroizing;
 
 use crate::{
-    Certificate, Chain, Credential, Dialing, NodeNames, PROVIDER, Revocations, TlsError,
+    CLIENT_PROVIDER, Certificate, Chain, Credential, Dialing, NodeNames, PROVIDER, Revocations, TlsError,
     authorities::{Authorities, Usage},
     pem::read_revocation_lists,
     verifier::{Expected, NodeVerifier},
@@ -224,7 +224,7 @@ fn server_config(
 
 fn client_config(verifier: NodeVerifier, own: Option<&Chain>) -> Result<Arc<ClientConfig>, TlsError> {
     let expects_node = matches!(verifier.expected, Expected::Node(_));
-    let config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
+    let config = ClientConfig::builder_with_provider(Arc::clone(&CLIENT_PROVIDER))
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| TlsError::Refused(error.to_string()))?
         .dangerous()

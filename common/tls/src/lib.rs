@@ -120,6 +120,14 @@ static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
     Arc::new(provider)
 });
 
+/// What clients offer: also P-384, which is all that some proxies accept, and which TLS 1.2 needs for a certificate on that curve.
+/// Servers leave it out, since rustls would prefer it to X25519, which costs clients without ML-KEM a round trip.
+static CLIENT_PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+    let mut provider = CryptoProvider::clone(&PROVIDER);
+    provider.kx_groups.push(aws_lc_rs::kx_group::SECP384R1);
+    Arc::new(provider)
+});
+
 /// Formats a time for messages.
 fn format_time(time: SystemTime) -> String {
     humantime::format_rfc3339_seconds(time).to_string()

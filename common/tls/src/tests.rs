@@ -8,7 +8,12 @@ use std::{
 };
 
 use http::Uri;
-use rustls::{ClientConfig, HandshakeKind};
+use rustls::{
+    ClientConfig, HandshakeKind, NamedGroup, RootCertStore, SupportedProtocolVersion,
+    crypto::{SupportedKxGroup, aws_lc_rs::kx_group},
+    pki_types::{PrivatePkcs8KeyDer, pem::PemObject as _},
+    version::{TLS12, TLS13},
+};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader},
     net::{TcpListener, TcpStream},
@@ -89,6 +94,74 @@ async fn complaint(issuer: &Authority, trusted: &str, valid: Range<SystemTime>, 
     let node = node(issuer, &cluster(), trusted, &valid);
     let (uri, _node) = serve(node.grpc).await;
     dial(&uri, client(trusted, None, server_name)).await.err().unwrap_or_default()
+}
+
+fn provider_of(kx_groups: &[&'static dyn SupportedKxGroup]) -> Arc<CryptoProvider> {
+    Arc::new(CryptoProvider { kx_groups: kx_groups.to_vec(), ..aws_lc_rs::default_provider() })
+}
+
+/// Starts a proxy with a certificate on P-384. Returns its address, and the certificate of its CA.
+async fn proxy(version: &'static SupportedProtocolVersion, groups: &[&'static dyn SupportedKxGroup]) -> (Uri, String) {
+    let new_key = || rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).expect("a key");
+    let mut of_ca = rcgen::CertificateParams::default();
+    of_ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    of_ca.distinguished_name.push(rcgen::DnType::CommonName, "the proxy's CA");
+    let (ca, key) = (rcgen::CertifiedIssuer::self_signed(of_ca, new_key()).expect("a CA"), new_key());
+    let certificate = rcgen::CertificateParams::new(hosts()).and_then(|own| own.signed_by(&key, &ca)).expect("issued");
+    let mut config = rustls::ServerConfig::builder_with_provider(provider_of(groups))
+        .with_protocol_versions(&[version])
+        .expect("the version is supported")
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate.der().clone()], PrivatePkcs8KeyDer::from(key.serialize_der()).into())
+        .expect("the key fits");
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    (serve(Arc::new(config)).await.0, ca.pem())
+}
+
+#[tokio::test]
+async fn a_reader_passes_a_proxy_that_needs_p384() {
+    for version in [&TLS13, &TLS12] {
+        let (uri, trusted) = proxy(version, &[kx_group::SECP384R1]).await;
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, trusted).expect("written");
+        let tls = WebTls::trusting(Some(file.path().to_owned())).expect("it has a CA");
+        let stream = TcpStream::connect(uri.authority().expect("an address").as_str()).await.expect("connected");
+        let secured = tls.secure(stream, &uri, None).await.expect("secured");
+        assert_eq!(secured.get_ref().1.protocol_version(), Some(version.version));
+    }
+}
+
+#[tokio::test]
+async fn a_grpc_client_passes_a_proxy_that_needs_p384() {
+    let (uri, trusted) = proxy(&TLS13, &[kx_group::SECP384R1]).await;
+    assert_eq!(dial(&uri, client(&trusted, None, None)).await.err(), None);
+}
+
+#[tokio::test]
+async fn a_node_keeps_its_groups_for_key_exchange() {
+    let (ours, trusted) = authority();
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_slice(trusted.as_bytes()).expect("a certificate")).expect("a CA");
+    for (offered, agreed) in [
+        (&CLIENT_PROVIDER.kx_groups[..], Some(NamedGroup::X25519MLKEM768)),
+        (&[kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1], Some(NamedGroup::X25519)),
+        (&[kx_group::SECP384R1], None),
+    ] {
+        let (uri, _node) = serve(node(&ours, &cluster(), &trusted, &valid()).grpc).await;
+        let config = ClientConfig::builder_with_provider(provider_of(offered))
+            .with_protocol_versions(&[&TLS13])
+            .expect("the version is supported")
+            .with_root_certificates(roots.clone())
+            .with_no_client_auth();
+        let stream = TcpStream::connect(uri.authority().expect("an address").as_str()).await.expect("connected");
+        let name = "localhost".try_into().expect("a host name");
+        let secured = tokio_rustls::TlsConnector::from(Arc::new(config)).connect(name, stream).await.ok();
+        let handshake = secured.as_ref().map(|stream| stream.get_ref().1).and_then(|connection| {
+            Some((connection.negotiated_key_exchange_group()?.name(), connection.handshake_kind()?))
+        });
+        // `Full` is a handshake without a second round trip.
+        assert_eq!(handshake, agreed.map(|group| (group, HandshakeKind::Full)));
+    }
 }
 
 #[test]

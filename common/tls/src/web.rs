@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use crate::{
-    PROVIDER, TlsError,
+    CLIENT_PROVIDER, TlsError,
     authorities::Authorities,
     connector::{answers_in_plaintext, buffered, cause, handshake_problem, host_name},
     credentials::{keeping_last, read_authorities},
@@ -38,7 +38,7 @@ impl WebTls {
         server_name: Option<ServerName<'static>>,
     ) -> Result<TlsStream<BufReader<S>>, TlsError> {
         let verifier = NodeVerifier { authorities: self.0()?, expected: Expected::Host };
-        let mut config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
+        let mut config = ClientConfig::builder_with_provider(Arc::clone(&CLIENT_PROVIDER))
             .with_safe_default_protocol_versions()
             .map_err(|error| TlsError::Refused(error.to_string()))?
             .dangerous()

@@ -39,7 +39,16 @@ pub const GZIP: &[u8] = b"\x1f\x8b";
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum DecodeError {
-    /// It has a zero byte or an invalid character, as archives, legacy code pages and truncated files do.
+    /// It has a zero byte, as archives and UTF-16 without a byte-order mark do.
+    #[error(
+        "line {line} has a zero byte, so this is not a text file; save the file as UTF-8 (in Excel: \"CSV UTF-8\") or as UTF-16 \
+         with a byte-order mark, and unpack it if it is an archive such as ZIP or tar"
+    )]
+    ZeroByte {
+        /// The first line that has one, from 1.
+        line: usize,
+    },
+    /// It has an invalid character, as archives, legacy code pages and truncated files do.
     #[error(
         "line {line} is not valid UTF-8; save the file as UTF-8 (in Excel: \"CSV UTF-8\") or as UTF-16 with a byte-order mark, \
          unpack it if it is an archive such as ZIP or tar, and check that it is complete"
@@ -66,6 +75,15 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
+    /// The first zero byte of a text, or else the invalid character that follows it.
+    fn of_valid_part(text: &str) -> Self {
+        let mut lines = LineNumbers::new(text);
+        match text.find('\0') {
+            Some(zero) => Self::ZeroByte { line: lines.at(zero) },
+            None => Self::NotUtf8 { line: lines.at(text.len()) },
+        }
+    }
+
     fn of_gzip(error: io::Error) -> Self {
         let is_too_large = matches!(error.kind(), io::ErrorKind::FileTooLarge | io::ErrorKind::OutOfMemory);
         if is_too_large { Self::TooLarge(error) } else { Self::Gzip(error) }
@@ -89,10 +107,11 @@ fn decode_plain(content: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
     match encoding.decode_without_bom_handling_and_without_replacement(&content[mark..]) {
         Some(Cow::Borrowed(text)) if !text.contains('\0') => Ok(without_control_z(text).into()),
         Some(Cow::Owned(text)) if !text.contains('\0') => Ok(without_control_z(&text).to_owned().into()),
-        _ => {
-            let valid = content.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-            Err(DecodeError::NotUtf8 { line: LineNumbers::new(valid).at(valid.find('\0').unwrap_or(valid.len())) })
+        Some(text) => Err(DecodeError::of_valid_part(&text)),
+        None if encoding == UTF_8 => {
+            Err(DecodeError::of_valid_part(content.utf8_chunks().next().map_or("", |chunk| chunk.valid())))
         }
+        None => Err(DecodeError::NotUtf8 { line: 1 }),
     }
 }
 
@@ -189,14 +208,21 @@ mod tests {
     }
 
     #[test]
-    fn other_content_is_refused_with_its_line() {
+    fn a_zero_byte_is_called_a_zero_byte() {
         for (content, line) in [
-            (&b"a\t1\r\ngr\xf6\xdfe\t3\r\n"[..], 2),
-            (b"a\rb\rgr\xc3", 3),
-            (b"\xff\xfea\0\n\0b", 1),
-            (b"PK\x03\x04\x14\0", 1),
+            (&b"a\nb\0\n"[..], 2),
+            (b"\xff\xfea\0\n\0\0\0", 2),
+            (b"PK\x03\x04\x14\0\xff", 1),
             (&utf16("a\t1\n", true), 1),
         ] {
+            assert!(error(content).starts_with(&format!("line {line} has a zero byte")), "{content:?}");
+        }
+    }
+
+    #[test]
+    fn other_content_is_refused_with_its_line() {
+        for (content, line) in [(&b"a\t1\r\ngr\xf6\xdfe\t3\r\n"[..], 2), (b"a\rb\rgr\xc3", 3), (b"\xff\xfea\0\n\0b", 1)]
+        {
             assert!(error(content).starts_with(&format!("line {line} is not valid UTF-8; save")), "{content:?}");
         }
         let gzip = gzipped(b"a\t1\nb\t2\n");

@@ -84,7 +84,7 @@ impl<'a> TextReader<'a> {
             consumed: 0,
             line: 1,
         };
-        if first_line(reader.peek()?).0.contains('\0') { Err(DecodeError::NotUtf8 { line: 1 }) } else { Ok(reader) }
+        if first_line(reader.peek()?).0.contains('\0') { Err(DecodeError::ZeroByte { line: 1 }) } else { Ok(reader) }
     }
 
     /// The text that has not been consumed: all of it, or more than [`MAX_LINE_BYTES`].
@@ -286,7 +286,7 @@ mod tests {
         assert!(error(then(b"").chain(io::repeat(b'a'))).starts_with(&format!("line {line} is longer than 1 MiB")));
         let replaced = read_lines(then(b"gr\xf6e\n\xe9")).expect("it is Latin-1");
         assert_eq!(replaced[line - 1..], ["gr\u{fffd}e", "\u{fffd}"]);
-        assert!(error(b"PK\x03\x04\x14\0\n".chain(then(b""))).starts_with("line 1 is not valid UTF-8"));
+        assert!(error(b"PK\x03\x04\x14\0\n".chain(then(b""))).starts_with("line 1 has a zero byte"));
     }
 
     #[test]

@@ -389,7 +389,9 @@ fn names_from_other_parties_stay_text() {
     for (number, name) in ["=1+1", "@ann", "+1-555-0100", "-1+1"].into_iter().enumerate() {
         folder.write("people.csv", &format!("name\nann\nbo\ncy\ndi\n{name}\n"));
         folder.run(&format!("split calls.txt --vertices people.csv --workers 1 --to {number}"), 0);
-        folder.refuses(&format!("degrees {number}/0.txt --epsilon 0.5 --output d.csv"), "use .jsonl");
+        for file in ["d.csv", "d.tsv", "d.txt"] {
+            folder.refuses(&format!("degrees {number}/0.txt --epsilon 0.5 --output {file}"), "use .jsonl");
+        }
         assert_eq!(folder.spent(&format!("{number}/0.txt")), "0 of 1");
         folder.run(&format!("degrees {number}/0.txt --epsilon 0.5 --output d.jsonl"), 0);
         assert!(folder.read("d.jsonl").contains(&format!("\"{name}\"")));

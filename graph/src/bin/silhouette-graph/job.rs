@@ -15,7 +15,7 @@ use crate::{
     destination::{Audience, Destination},
     input::{Input, report_graph},
     local::{Compute, simulate},
-    output::{Format, Rows, check_csv_cell},
+    output::{Format, Rows, check_cell},
     progress::{Spinner, describe, report, report_workers, warn},
 };
 
@@ -209,8 +209,8 @@ impl Job {
 impl Task<'_> {
     /// Refuses an output file in which one of these names would not stay text.
     pub(crate) fn check_names(&self, names: &[String]) -> Result<()> {
-        let is_csv = self.destination.as_ref().is_some_and(|destination| destination.extension() == "csv");
-        names.iter().filter(|_| is_csv).try_for_each(|name| check_csv_cell(name))
+        let has_cells = self.destination.as_ref().is_some_and(|destination| Format::of(destination) != Format::Jsonl);
+        names.iter().filter(|_| has_cells).try_for_each(|name| check_cell(name))
     }
 
     /// Runs an algorithm: `compute` is called for each worker of this process.

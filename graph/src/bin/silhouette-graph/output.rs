@@ -29,6 +29,17 @@ pub(crate) enum Format {
     Jsonl,
 }
 
+impl Format {
+    /// The format of a file's extension, or else TSV.
+    pub(crate) fn of(destination: &Destination) -> Self {
+        match &*destination.extension() {
+            "csv" => Self::Csv,
+            "jsonl" | "ndjson" => Self::Jsonl,
+            _ => Self::Tsv,
+        }
+    }
+}
+
 /// Rows of equal columns.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Rows {
@@ -65,13 +76,9 @@ impl Rows {
         print(format!("\n{}", self.table()).as_bytes())
     }
 
-    /// Writes the rows to a file, in the format of its extension or else as TSV.
+    /// Writes the rows to a file.
     pub(crate) fn write(&self, destination: &Destination, audience: Audience) -> Result<()> {
-        let format = match &*destination.extension() {
-            "csv" => Format::Csv,
-            "jsonl" | "ndjson" => Format::Jsonl,
-            _ => Format::Tsv,
-        };
+        let format = Format::of(destination);
         let comment = if (audience, format) == (Audience::Owner, Format::Tsv) {
             format!("# {NOT_PRIVATE}\n")
         } else {
@@ -84,10 +91,7 @@ impl Rows {
         match format {
             Format::Table => Ok(self.table().into_bytes()),
             Format::Tsv => self.separated(b'\t'),
-            Format::Csv => {
-                self.rows.iter().flatten().filter_map(Value::as_str).try_for_each(check_csv_cell)?;
-                self.separated(b',')
-            }
+            Format::Csv => self.separated(b','),
             Format::Jsonl => {
                 let mut lines = Vec::new();
                 for row in &self.rows {
@@ -101,6 +105,7 @@ impl Rows {
     }
 
     fn separated(&self, separator: u8) -> Result<Vec<u8>> {
+        self.rows.iter().flatten().filter_map(Value::as_str).try_for_each(check_cell)?;
         let mut writer = csv::WriterBuilder::new().delimiter(separator).from_writer(Vec::new());
         writer.write_record(self.columns.iter().copied().map(key))?;
         for row in &self.rows {
@@ -127,11 +132,11 @@ impl Rows {
 }
 
 /// Refuses text that a spreadsheet would evaluate. An apostrophe before it would silently break joins on that name.
-pub(crate) fn check_csv_cell(text: &str) -> Result<()> {
+pub(crate) fn check_cell(text: &str) -> Result<()> {
     let is_negative_number = text.starts_with('-') && text.parse::<i64>().is_ok();
     ensure!(
         is_negative_number || !text.trim_start().starts_with(['=', '+', '-', '@']),
-        "a spreadsheet would take the name {text:?} for a formula, so it is not written as CSV; use .jsonl instead"
+        "a spreadsheet would take the name {text:?} for a formula, so it is not written as CSV or TSV; use .jsonl instead"
     );
     Ok(())
 }

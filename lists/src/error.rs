@@ -54,7 +54,7 @@ pub enum ListError {
         /// How far, in milliseconds.
         ahead_ms: u64,
     },
-    /// A key has no normal form.
+    /// The list cannot answer for a key.
     #[error("key {} is {problem}", .index + 1)]
     InvalidKey {
         /// Its position among the keys of the lookup, from 0.

@@ -26,7 +26,8 @@ pub enum KeyKind {
     Ip,
 }
 
-/// A key has no normal form, or is a hash of another length than a list's entries. The error does not contain the key.
+/// A key has no normal form, is a hash of another length than a list's entries, or was not found with the line break that it ends in.
+/// The error does not contain the key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error(transparent)]
 pub struct InvalidKey(Problem);
@@ -42,6 +43,8 @@ enum Problem {
     NoNormalForm(KeyKind),
     #[error("not a hash of {0} hexadecimal digits like the list's entries")]
     WrongLength(usize),
+    #[error("followed by a line break; remove it")]
+    LineBreak,
     #[cfg(feature = "native")]
     #[error("not an IP address, or a range such as 192.0.2.0/24 or 192.0.2.1-192.0.2.9")]
     NotARange,
@@ -52,14 +55,13 @@ impl InvalidKey {
         Self(Problem::WrongLength(expected_digits))
     }
 
+    pub(crate) const fn line_break() -> Self {
+        Self(Problem::LineBreak)
+    }
+
     #[cfg(feature = "native")]
     pub(crate) const fn not_a_range() -> Self {
         Self(Problem::NotARange)
-    }
-
-    /// Whether the key is hexadecimal, but has another length than all entries of the list.
-    pub const fn has_wrong_length(self) -> bool {
-        matches!(self.0, Problem::WrongLength(_))
     }
 }
 

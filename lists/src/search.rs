@@ -113,6 +113,7 @@ impl Search {
         let verdict = |(key, hit): (&Result<Vec<u8>, InvalidKey>, Option<Hit>)| match (key, self.hash_digits) {
             (Err(problem), _) => Verdict::Invalid(*problem),
             (Ok(key), Some(digits)) if key.len() != digits => Verdict::Invalid(InvalidKey::wrong_length(digits)),
+            (Ok(key), _) if ends_in_line_break(key) && hit.is_none() => Verdict::Invalid(InvalidKey::line_break()),
             (Ok(_), _) => hit.map_or(Verdict::Unlisted, Verdict::Listed),
         };
         self.keys.iter().zip(hits).map(verdict).collect()
@@ -130,6 +131,12 @@ impl Search {
         }
         hit
     }
+}
+
+/// Whether a key looks like a line of a file with its ending. Only a list of `text` keeps that ending, and may list the key without it.
+/// A binary key, such as a digest, may end in any byte.
+fn ends_in_line_break(key: &[u8]) -> bool {
+    matches!(key.last(), Some(b'\n' | b'\r')) && str::from_utf8(key).is_ok()
 }
 
 fn bucket_in(part: &Part, group: KeyHash) -> u32 {

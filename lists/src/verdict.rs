@@ -31,28 +31,16 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// The results for calls that have only two answers, such as `get`. A hash of another length is `None`, and the caller
-    /// should pass on the [warning](Self::length_warning).
+    /// The results for calls that have only two answers, such as `get`.
     ///
     /// # Errors
-    /// [`ListError::InvalidKey`] for the first key that has no normal form.
+    /// [`ListError::InvalidKey`] for the first key that is invalid.
     pub fn into_hits(verdicts: Vec<Self>) -> Result<Vec<Option<Hit>>, ListError> {
         let into_hit = |(index, verdict)| match verdict {
             Self::Listed(hit) => Ok(Some(hit)),
-            Self::Invalid(problem) if !problem.has_wrong_length() => Err(ListError::InvalidKey { index, problem }),
-            Self::Unlisted | Self::Invalid(_) => Ok(None),
+            Self::Unlisted => Ok(None),
+            Self::Invalid(problem) => Err(ListError::InvalidKey { index, problem }),
         };
         verdicts.into_iter().enumerate().map(into_hit).collect()
-    }
-
-    /// A warning if any key is a hash of another length than the list's entries. It names no key and no position, so it is the
-    /// same for every lookup in a list.
-    pub fn length_warning(verdicts: &[Self]) -> Option<String> {
-        verdicts.iter().find_map(|verdict| match verdict {
-            Self::Invalid(problem) if problem.has_wrong_length() => Some(format!(
-                "a key is {problem}, so \"not listed\" says nothing about it; use the same hash function as the list's publisher"
-            )),
-            _ => None,
-        })
     }
 }

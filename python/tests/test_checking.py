@@ -15,9 +15,10 @@ from silhouette_client import (
     CheckedKeys,
     Client,
     Invalid,
+    InvalidArgumentError,
+    InvalidKeyError,
     Listed,
     SigningKey,
-    SilhouetteWarning,
     Unlisted,
     connect,
     connect_async,
@@ -100,12 +101,28 @@ def test_known_keys_get_their_known_verdicts_in_one_check(client: Client, kind: 
     ]
 
 
-def test_a_hash_of_another_length_is_invalid_and_other_calls_warn_once(client: Client) -> None:
+def test_a_hash_of_another_length_is_invalid_and_fails_calls_with_two_answers(client: Client) -> None:
     series = client.series("checked-hashes", public_key=SIGNER.public_key)
     series.publish_hashed((sha1(str(number)) for number in range(122_000, 124_000)), keys="hex", sign_with=SIGNER)
     listed, invalid = series.check([sha1("123456"), "123456"]).results
     assert listed == Listed(sha1("123456"), "")
     assert invalid == Invalid("not a hash of 40 hexadecimal digits like the list's entries")
-    with pytest.warns(SilhouetteWarning, match="40 hexadecimal digits") as given:
-        assert ("123456" in series, series.get("abcd"), series.get_many(["00"]).values) == (False, None, [None])
-    assert [warning.filename for warning in given] == [__file__]
+    for call in (series.__contains__, series.get, lambda key: series.get_many([key])):
+        with pytest.raises(InvalidKeyError, match="40 hexadecimal digits"):
+            call("123456")
+
+
+def test_a_check_of_no_keys_is_an_error_unless_it_asks_for_lookups(client: Client, public_key: str) -> None:
+    series = client.series("checked", public_key=public_key)
+    with pytest.raises(InvalidArgumentError, match="no keys"):
+        series.check([])
+    assert series.check([], exactly=2).results == ()
+
+
+def test_a_line_with_its_ending_is_never_unlisted(client: Client) -> None:
+    series = client.series("checked-lines", public_key=SIGNER.public_key)
+    series.publish_hashed(["ann@a.example", "bo\n"], keys="text", sign_with=SIGNER)
+    results = series.check(["ann@a.example\n", "bo\n"]).results
+    assert results == (Invalid("followed by a line break; remove it"), Listed("bo\n", ""))
+    with pytest.raises(InvalidKeyError):
+        series.get("ann@a.example\n")

@@ -132,7 +132,7 @@ async fn each_key_gets_its_own_verdict_and_none_is_logged() -> Result<()> {
         let bare = Verdict::Listed { matched: json!("bare.example"), value: Value::Null };
         assert_eq!(checked.verdicts, [phishing(1), Verdict::Invalid, Verdict::Unlisted, bare, Verdict::Invalid]);
         assert_eq!((checked.round_id.as_str(), checked.possibly_old), ("blocklist/1", false));
-        assert_eq!(agent.check("blocklist", &[""; 0]).await??.verdicts, []);
+        ensure!(agent.check("blocklist", &[""; 0]).await?.is_err(), "a check of no keys has passed");
 
         for spelling in ["team/counts", "team%2Fcounts"] {
             let counted = Verdict::Listed { matched: json!("c0ffee"), value: json!(u64::MAX) };

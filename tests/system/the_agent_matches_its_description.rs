@@ -123,6 +123,7 @@ async fn refuse_bad_requests(description: &mut Description, agent: &Agent) -> Re
     for (request, status, reason) in [
         (Request { body: r#"{"key": ["secret"]}"#, ..VALID }, 400, "INVALID_REQUEST"),
         (Request { body: r#"{"keys": [], "secret": true}"#, ..VALID }, 400, "INVALID_REQUEST"),
+        (Request { body: r#"{"keys": []}"#, ..VALID }, 400, "INVALID_REQUEST"),
         (Request { body: "secret", ..VALID }, 400, "INVALID_REQUEST"),
         (Request { series: SECRET, ..VALID }, 404, "UNKNOWN_SERIES"),
         (Request { body: &too_many, ..VALID }, 413, "TOO_MANY_KEYS"),

@@ -37,6 +37,22 @@ async fn the_exit_code_tells_listed_unlisted_and_invalid_keys_from_failures() ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_without_keys_never_passes() -> Result<()> {
+    let provider = Provider::start().await?;
+    let key = provider.key.public_key().to_string();
+    let check = ["series", "check", "blocklist", "--from=-", "--public-key", &key];
+    for (more, input) in [(&[][..], ""), (&[], "\n"), (&["--lookups=4"], ""), (&["news.example"], "")] {
+        let outcome = provider.cluster.control().run_with_input(&[&check, more].concat(), input).await?;
+        ensure!(
+            outcome.code == 2 && outcome.stdout.is_empty() && outcome.stderr.contains("has no keys"),
+            "{outcome:?}"
+        );
+    }
+    provider.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn bad_lines_of_a_file_do_not_hide_the_other_verdicts() -> Result<()> {
     let provider = Provider::start().await?;
     let key = provider.key.public_key().to_string();

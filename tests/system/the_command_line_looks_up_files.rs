@@ -78,16 +78,27 @@ async fn a_column_keeps_its_order_its_repeats_and_its_errors() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hash_of_another_length_keeps_its_answer_with_one_warning() -> Result<()> {
+async fn a_hash_of_another_length_is_an_error() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let control = cluster.control();
     let hashes: Vec<_> = (0..2_000).map(|number| format!("{number:040x}\n")).collect();
     let publish = ["series", "publish", "hashes", "--keys=hex", "--from=-"];
     control.run_with_input(&publish, &hashes.concat()).await?.succeeded()?;
     let found = control.run(&["-o", "json", "series", "get", "hashes", "123456", "abcd"]).await?;
-    ensure!(found.stderr.matches("40 hexadecimal digits").count() == 1, "{}", found.stderr);
+    ensure!(found.code == USAGE && found.stdout.is_empty() && found.stderr.contains("INVALID_KEY"), "{found:?}");
     ensure!(!found.stderr.contains("123456"), "{}", found.stderr);
-    assert_eq!(matches(found)?, [None, None]);
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_without_keys_is_refused_unless_lookups_are_asked_for() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let control = cluster.control();
+    control.run_with_input(&["series", "publish", "names", "--keys=text", "--from=-"], "ann\n").await?.succeeded()?;
+    let refused = control.run_with_input(&["series", "get", "names", "--from=-"], "").await?;
+    ensure!(refused.code == USAGE && refused.stderr.contains("has no keys"), "{refused:?}");
+    control.run_with_input(&["series", "get", "names", "--from=-", "--lookups=2"], "").await?.succeeded()?;
     cluster.passed();
     Ok(())
 }

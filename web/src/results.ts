@@ -4,20 +4,14 @@ import { FieldReader } from "./fields.js";
 import type { Traffic } from "./transport.js";
 import type { CheckedKeys, KeyResult } from "./types.js";
 
-export interface Results {
-  readonly checked: CheckedKeys;
-  /** Says that some hashes have another length than those of the list, or is empty. */
-  readonly lengthWarning: string;
-}
-
-export function readResults(output: Uint8Array, method: CheckedKeys["method"], traffic: Traffic): Results {
+export function readResults(output: Uint8Array, method: CheckedKeys["method"], traffic: Traffic): CheckedKeys {
   const fields = new FieldReader(output);
   const list = { round: fields.text(), possiblyOld: fields.flag(), verified: fields.flag() };
-  const [signedMs, lengthWarning] = [fields.text(), fields.text()];
+  const signedMs = fields.text();
   const signedAt = signedMs ? new Date(Number(signedMs)) : null;
   const results: KeyResult[] = [];
   while (fields.hasMore) results.push(readResult(fields));
-  return { checked: { results, ...list, signedAt, method, ...traffic }, lengthWarning };
+  return { results, ...list, signedAt, method, ...traffic };
 }
 
 function readResult(fields: FieldReader): KeyResult {

@@ -6,7 +6,7 @@ import { FieldReader, joinFields } from "./fields.js";
 import { Files } from "./files.js";
 import { Native } from "./native.js";
 import { EarlyQueries, openAnswers, sendQueries } from "./queries.js";
-import { type Results, readResults } from "./results.js";
+import { readResults } from "./results.js";
 import { type Call, type Endpoint, Requests } from "./transport.js";
 import type { CallOptions, CheckedKeys, GetManyOptions, Key, Lookup, Lookups } from "./types.js";
 import { allOf, type Deadline, Queue } from "./waiting.js";
@@ -68,7 +68,6 @@ export class Series {
   /** The files of that list. Those of its predecessor are dropped. */
   #kept: KeptList | undefined;
   #roundsWarnedOf: string[] = [];
-  #hasWarnedOfLength = false;
 
   /** Use `client.series(name)`. */
   constructor(name: string, publicKeys: string[], endpoint: Endpoint, timeoutMs: number | undefined) {
@@ -80,12 +79,13 @@ export class Series {
 
   /**
    * Gives each key its own result, all from the same list: listed, unlisted or invalid. The node sees how many keys there are,
-   * unless `exactly` hides that. The series needs a `publicKey`, so that the list is neither forged nor expired.
+   * unless `exactly` hides that. The series needs a `publicKey`, so that the list is neither forged nor expired. A check
+   * of no keys fails, unless `exactly` asks for lookups.
    */
   async check(keys: Iterable<Key> & object, options: GetManyOptions = {}): Promise<CheckedKeys> {
     if (this.#publicKeys.length === 0)
       throw invalidArgument("check needs client.series(name, { publicKey }); read an unsigned list with get");
-    return (await this.#call(keys, options, { isStrict: false })).checked;
+    return this.#call(keys, options, { isStrict: false });
   }
 
   /** Returns whether the key is in the newest list. Otherwise it is like `get`. */
@@ -113,17 +113,9 @@ export class Series {
     return { value: values[0] ?? null, matched: matched[0] ?? null, ...details };
   }
 
-  /**
-   * Like `check`, but one invalid key fails the call. A hash of another length than the list's counts as not listed, with one
-   * warning on the console.
-   */
+  /** Like `check`, but one invalid key fails the call. */
   async getMany(keys: Iterable<Key> & object, options: GetManyOptions = {}): Promise<Lookups> {
-    const { checked, lengthWarning } = await this.#call(keys, options, { isStrict: true });
-    const { results, ...details } = checked;
-    if (lengthWarning && !this.#hasWarnedOfLength) {
-      this.#hasWarnedOfLength = true;
-      console.warn(`${details.round}: ${lengthWarning}`);
-    }
+    const { results, ...details } = await this.#call(keys, options, { isStrict: true });
     const hits = results.map((result) => (result.verdict === "listed" ? result : undefined));
     return {
       values: hits.map((hit) => hit?.value ?? null),
@@ -132,11 +124,15 @@ export class Series {
     };
   }
 
-  async #call(keys: Iterable<Key>, options: GetManyOptions, { isStrict }: { isStrict: boolean }): Promise<Results> {
+  async #call(keys: Iterable<Key>, options: GetManyOptions, { isStrict }: { isStrict: boolean }): Promise<CheckedKeys> {
     checkOptions(options, "exactly", "signal");
     const bytes = readKeys(keys);
     const { exactly, signal } = options;
     checkExactly(exactly, bytes.length);
+    // The result would pass for that of a check that has found nothing.
+    if (!isStrict && bytes.length === 0 && !exactly) {
+      throw invalidArgument("there are no keys to check; to hide that from the server, pass { exactly }");
+    }
     // The number of parts may become known while the call runs or waits.
     const timeoutMs = () => this.#timeoutMs ?? TIMEOUT_PER_PART_MS * (this.#kept?.parts ?? 1);
     const deadline = this.#endpoint.deadline(timeoutMs, signal);
@@ -149,7 +145,7 @@ export class Series {
     }
   }
 
-  async #read({ keys, exactly, isStrict }: Question, deadline: Deadline): Promise<Results> {
+  async #read({ keys, exactly, isStrict }: Question, deadline: Deadline): Promise<CheckedKeys> {
     const native = Native.takeIdle(this.#owner) ?? (await Native.create());
     const input = joinFields([`${this.name}`, ...this.#publicKeys, ...keys]);
     native.run("begin_call", input, this.#publicKeys.length, Number(isStrict));

@@ -82,27 +82,27 @@ test("a badly pasted URL is invalid in every call", async () => {
   for (const key of keys) await assert.rejects(series.has(key), { reason: "INVALID_KEY" });
 });
 
-test("a hash of another length is invalid, but released calls keep their answer and warn once", async (context) => {
-  const warnings: string[] = [];
-  testbed.page.on("console", (message) => warnings.push(message.text()));
-  context.after(() => testbed.page.removeAllListeners("console"));
+test("a hash of another length is invalid, and fails calls with two answers", async () => {
   const series = await testbed.open("breached");
   const keys = [hash("sha1", "123456"), hash("sha1", "unusual"), "123456", hash("sha256", "123456")];
   const { results } = await series.check(keys);
   const invalid = { verdict: "invalid", problem: "not a hash of 40 hexadecimal digits like the list's entries" };
   assert.deepEqual(results.slice(1), [{ verdict: "unlisted" }, invalid, invalid]);
-  assert.deepEqual([results[0]?.verdict, warnings], ["listed", []]);
+  assert.equal(results[0]?.verdict, "listed");
+  await assert.rejects(series.has("123456"), { reason: "INVALID_KEY" });
+  await assert.rejects(series.getMany(keys), { reason: "INVALID_KEY", message: /key 3 is not a hash of 40/ });
+});
 
-  assert.equal(await series.has("123456"), false);
-  assert.deepEqual((await series.getMany(keys)).matched, [keys[0], null, null, null]);
-  assert.equal(warnings.length, 1);
-  assert.match(`${warnings[0]}`, /^breached\/1: a key is not a hash of 40 hexadecimal digits/);
-  assert.doesNotMatch(`${warnings[0]}`, /123456/);
+test("a check of no keys is an error", async () => {
+  const series = await testbed.open("sites");
+  for (const options of [{}, { exactly: 0 }]) {
+    await assert.rejects(series.check([], options), { reason: "INVALID_ARGUMENT", message: /no keys/ });
+  }
 });
 
 test("listed, unlisted and invalid keys cause the same requests, and `exactly` hides their number", async () => {
   const series = await testbed.open("sites");
-  await series.check([]);
+  await series.check(["news.example"]);
   const seen = new Set<string>();
   for (const keys of [[], ["evil.example"], ["news.example", "#top"], ["#top", "two words"]]) {
     proxy.reset();

@@ -13,6 +13,8 @@ use crate::{Error, Method, Mode, Progress, Traffic, request::with_request_id};
 
 const NO_PUBLIC_KEY: &str = "check needs the publisher's public key, since a list could otherwise be forged or expired; open the \
                              series with it (public_key= in Python, verified_by in Rust), or read an unsigned list with get";
+const NO_KEYS: &str =
+    "there are no keys to check; to hide that from the servers, ask for a number of lookups with exactly";
 
 /// The result of [`Series::check`]. All verdicts come from one list.
 #[derive(Clone, PartialEq, Eq)]
@@ -58,6 +60,8 @@ impl Series {
     ///
     /// # Errors
     /// As [`Series::get_many`], except that an invalid key is not an error, and [`Error::InvalidArgument`] without a public key.
+    /// A check of no keys is that error too, since it would pass for one that has found nothing, unless [`CheckKeys::exactly`] asks
+    /// for lookups.
     pub fn check<'a, K: Into<Vec<u8>>>(&self, keys: impl IntoIterator<Item = K>) -> CheckKeys<'a> {
         CheckKeys(self.get_many(keys))
     }
@@ -93,6 +97,9 @@ impl<'a> IntoFuture for CheckKeys<'a> {
         with_request_id(async move {
             if self.0.series.public_keys.is_empty() {
                 return Err(Error::InvalidArgument(NO_PUBLIC_KEY.to_owned()));
+            }
+            if self.0.lookups() == 0 && self.0.keys.is_empty() {
+                return Err(Error::InvalidArgument(NO_KEYS.to_owned()));
             }
             let Found { edition, verdicts, cost } = self.0.find().await?;
             Ok(CheckedKeys { edition, verdicts, method: cost.method, traffic: cost.traffic })

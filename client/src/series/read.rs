@@ -112,7 +112,7 @@ impl Series {
     /// # Errors
     /// As [`Series::newest`] and [`Client::get_many`](crate::Client::get_many). In a hashed list, a damaged answer is
     /// [`Error::Inconsistent`], and a key that is not valid for the list is [`Error::Precondition`] with `INVALID_KEY`.
-    /// A hash of another length than the list's is reported as absent, with a warning. [`Series::check`] tells such keys apart.
+    /// [`Series::check`] gives such a key a verdict of its own.
     pub fn get_many<'a, K: Into<Vec<u8>>>(&self, keys: impl IntoIterator<Item = K>) -> GetNewest<'a> {
         let keys = keys.into_iter().map(Into::into).collect();
         GetNewest { series: self.clone(), keys, exactly: None, mode: self.mode, observe: Box::new(|_| ()) }
@@ -163,7 +163,7 @@ struct Replies(Question, Vec<Delivery>);
 #[must_use = "it looks up when it is awaited"]
 pub struct GetNewest<'a> {
     pub(super) series: Series,
-    keys: Vec<Vec<u8>>,
+    pub(super) keys: Vec<Vec<u8>>,
     exactly: Option<u32>,
     mode: Mode,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
@@ -190,9 +190,6 @@ impl<'a> GetNewest<'a> {
 
     async fn run(mut self) -> Result<SeriesAnswers, Error> {
         let Found { edition, verdicts, cost } = self.find().await?;
-        if let Some(warning) = Verdict::length_warning(&verdicts) {
-            self.series.client.network.warnings.add(&warning);
-        }
         let hits = Verdict::into_hits(verdicts).map_err(Error::of_list)?;
         let (matched, values) = hits.into_iter().map(|hit| hit.map(|hit| (hit.entry, hit.value)).unzip()).unzip();
         Ok(SeriesAnswers { answers: Answers::new(values, edition.value_type(), cost), edition, matched })
@@ -221,7 +218,7 @@ impl<'a> GetNewest<'a> {
     }
 
     /// The number of keys and dummies in a hashed list, which servers may see.
-    fn lookups(&self) -> u64 {
+    pub(super) fn lookups(&self) -> u64 {
         self.exactly.map_or(self.keys.len() as u64, u64::from)
     }
 

@@ -7,8 +7,10 @@ use prost::Message as _;
 use silhouette_fuzz::config;
 use silhouette_proto::v1;
 
-use super::{LIMITS, Served, hit, list_of, plan, search};
-use crate::{FillError, Hit, KeyKind, ListError, Manifest, RoundLimits, Verdict, crowded::MAX_CROWDED, draft};
+use super::{LIMITS, Served, finish, hit, list_of, plan, search};
+use crate::{
+    FillError, Hit, InvalidKey, KeyKind, ListError, Manifest, RoundLimits, Search, Verdict, crowded::MAX_CROWDED, draft,
+};
 
 /// The broadest entry of at least two labels that is the name or one of its parents.
 fn naive_verdict(entries: &BTreeMap<String, String>, name: &str) -> Option<Hit> {
@@ -170,23 +172,39 @@ fn an_invalid_key_does_not_hide_the_other_verdicts() {
         panic!("{found:?}");
     };
     assert_eq!(*listed, hit("phishing.example", "fraud"));
-    assert_eq!(Verdict::length_warning(&found), None);
     assert!(!format!("{found:?}").contains("phishing"));
 }
 
 #[test]
-fn a_hash_of_another_length_is_invalid_but_keeps_its_answer_in_calls_with_two_answers() {
+fn a_hash_of_another_length_is_invalid_and_fails_calls_with_two_answers() {
     let served = Served::new(list_of(KeyKind::Hex, hashes(1_025)), "s/1", None);
     let (listed, unlisted, longer) = (format!("{:040x}", 7), "f".repeat(40), "f".repeat(64));
     let found = verdicts(&served, &[&format!("0x{listed}"), &unlisted, "123456", &longer]);
     let [Verdict::Listed(_), Verdict::Unlisted, Verdict::Invalid(short), Verdict::Invalid(long)] = &found[..] else {
         panic!("{found:?}");
     };
-    assert!(short == long && short.has_wrong_length());
+    assert_eq!(short, long);
     assert_eq!(short.to_string(), "not a hash of 40 hexadecimal digits like the list's entries");
-    assert!(Verdict::length_warning(&found).unwrap().contains("40 hexadecimal digits"));
-    assert_eq!(Verdict::into_hits(found).unwrap(), [Some(hit(&listed, "")), None, None, None]);
-    assert!(matches!(served.get_many(&["123456", "password"]), Err(ListError::InvalidKey { index: 1, .. })));
+    assert!(matches!(served.get_many(&[&listed, &longer]), Err(ListError::InvalidKey { index: 1, .. })));
+}
+
+#[test]
+fn a_text_that_ends_in_a_line_break_is_listed_or_invalid_but_never_unlisted() {
+    let served = Served::new(list_of(KeyKind::Text, [("ann", ""), ("two\nlines\n", "")]), "s/1", None);
+    let invalid = || Verdict::Invalid(InvalidKey::line_break());
+    assert_eq!(
+        verdicts(&served, &["ann\n", "ann\r\n", "bo\r", "two\nlines\n", "two\nlines"]),
+        [invalid(), invalid(), invalid(), Verdict::Listed(hit("two\nlines\n", "")), Verdict::Unlisted]
+    );
+    assert!(matches!(served.get_many(&["ann", "ann\n"]), Err(ListError::InvalidKey { index: 1, .. })));
+}
+
+#[test]
+fn a_binary_key_may_end_in_the_byte_of_a_line_break() {
+    let served = Served::new(list_of(KeyKind::Text, [("ann", "")]), "s/1", None);
+    let search = Search::new(&served.manifest(), vec![KeyKind::Text.normal_form(b"\xff\n")], 0).unwrap();
+    let buckets = served.fetch(&search);
+    assert_eq!(finish(search, &buckets).unwrap(), [None]);
 }
 
 #[test]

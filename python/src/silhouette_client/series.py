@@ -310,12 +310,13 @@ class Series(_SeriesCalls):
         The series needs a `public_key`, so that the list is neither forged nor expired. For an unsigned list, use
         `get_many`.
 
-        A key is invalid if it is not the kind of key that the hashed list holds, such as a URL in quotes or a hash of
-        the wrong length. Servers cannot tell that a key was invalid. Using a result as a boolean raises `TypeError`, so
-        that an invalid key cannot be mistaken for an unlisted one.
+        A key is invalid if it is not the kind of key that the hashed list holds, such as a URL in quotes, a hash of
+        the wrong length, or a line with its ending. Servers cannot tell that a key was invalid. Using a result as a
+        boolean raises `TypeError`, so that an invalid key cannot be mistaken for an unlisted one.
 
         Args:
-            keys: The keys to check, such as URLs, domains, IP addresses or hashes.
+            keys: The keys to check, such as URLs, domains, IP addresses or hashes. Without `exactly`, there must be at
+                least one.
             value_type: The type of the values: `bytes`, `str`, `int` or `float`. The default is the type that the list
                 records, or else `bytes`.
             exactly: Pads the call to this many lookups. Without it, servers see how many keys there are.

@@ -146,4 +146,14 @@ def reach_verdict(manifest: Message, verified: dict[tuple[int, int], bytes], nor
     index = buckets.own_part(manifest, key_hash)
     number = buckets.bucket_numbers(manifest, key_hash)[index]
     value = buckets.search(manifest, manifest.parts[index], verified[index, number], key_hash)
-    return Result("unlisted") if value is None else Result("listed", normal_form, value)
+    if value is not None:
+        return Result("listed", normal_form, value)
+    return Result("invalid" if ends_in_line_break(normal_form) else "unlisted")
+
+
+def ends_in_line_break(key: bytes) -> bool:
+    """Returns whether a key is UTF-8 that ends in LF or CR."""
+    try:
+        return key.decode().endswith(("\n", "\r"))
+    except UnicodeDecodeError:
+        return False

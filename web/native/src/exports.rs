@@ -30,7 +30,7 @@ struct State {
     /// The list that was chosen last, by this call or an earlier one.
     list: Option<List>,
     keys: Vec<Vec<u8>>,
-    /// Whether a key without a normal form fails the call.
+    /// Whether an invalid key fails the call.
     is_strict: bool,
     choice: ListChoice,
     /// The number of lookups in each part, including dummies.
@@ -66,15 +66,13 @@ impl State {
         usize::try_from(index).ok().and_then(|index| targets.get_mut(index)).ok_or(LookupError::Order)
     }
 
-    /// The fields that `web/src/results.ts` reads: five about the list and the call, and then three for each key.
+    /// The fields that `web/src/results.ts` reads: four about the list, and then three for each key.
     fn results(&self, verdicts: Vec<Verdict>) -> Result<Vec<u8>, LookupError> {
         let list = self.list.as_ref().ok_or(LookupError::Order)?;
         let ChosenList { possibly_old, verified, manifest, round_id, .. } = &*list.chosen;
         let signature = manifest.as_ref().and_then(Manifest::signature);
         let signed_ms = signature.map(|signature| signature.signed_ms.to_string()).unwrap_or_default();
-        let warning = Verdict::length_warning(&verdicts).unwrap_or_default();
-        let details =
-            [round_id.as_bytes(), flag(*possibly_old), flag(*verified), signed_ms.as_bytes(), warning.as_bytes()];
+        let details = [round_id.as_bytes(), flag(*possibly_old), flag(*verified), signed_ms.as_bytes()];
         let mut results = fields::join(&details);
         for verdict in &verdicts {
             results.extend(match verdict {
@@ -114,8 +112,7 @@ extern "C" fn buffer(length: usize) -> *mut u8 {
     })
 }
 
-/// Takes the name of the series, this many public keys, and the keys to look up. If `is_strict` is 1, a key without a normal form
-/// fails the call.
+/// Takes the name of the series, this many public keys, and the keys to look up. If `is_strict` is 1, an invalid key fails the call.
 #[unsafe(no_mangle)]
 extern "C" fn begin_call(public_keys: u64, is_strict: u64) -> isize {
     step(|state, input| {

@@ -52,6 +52,10 @@ pub(super) fn read_check(body: &[u8]) -> Result<Check, ApiError> {
         let message = format!(r#""exactly" must be at least the number of keys, and at most {MAX_KEYS}"#);
         return Err(Mistake::InvalidRequest.with(message));
     }
+    if keys.is_empty() && exactly.unwrap_or(0) == 0 {
+        let message = r#""keys" is empty; to hide that from the servers, ask for a number of lookups with "exactly""#;
+        return Err(Mistake::InvalidRequest.with(message));
+    }
     let read = |(index, key)| {
         let wrong_type = || format!(r#"keys[{index}] must be a string or {{"base64": ".."}}"#);
         read_key(key).ok_or_else(|| Mistake::InvalidRequest.with(wrong_type()))
@@ -80,6 +84,11 @@ mod tests {
     }
 
     #[test]
+    fn a_request_without_keys_may_ask_for_lookups() {
+        assert_eq!(read_check(br#"{"keys": [], "exactly": 2}"#).expect("it is valid").exactly, Some(2));
+    }
+
+    #[test]
     fn a_malformed_request_is_refused_without_quoting_it() {
         for (body, message) in [
             (r#"{"key": ["secret"]}"#, "only field"),
@@ -97,6 +106,8 @@ mod tests {
             (r#"{"keys": ["secret"], "exactly": 0}"#, "at least the number of keys"),
             (r#"{"keys": [], "exactly": 1001}"#, "at most 1000"),
             (r#"{"keys": [], "exactly": "secret"}"#, "only field"),
+            (r#"{"keys": []}"#, "is empty"),
+            (r#"{"keys": [], "exactly": 0}"#, "is empty"),
             ("", "not valid JSON"),
         ] {
             let error = read_check(body.as_bytes()).expect_err(body);

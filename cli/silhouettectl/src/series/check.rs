@@ -99,8 +99,13 @@ impl Check {
             check = check.exactly(lookups);
         }
         let bar = Bar::of_bytes(session.terminal, "checking");
-        let checked = check.on_progress(|progress| bar.advance(progress)).await?;
+        let checked = check.on_progress(|progress| bar.advance(progress)).await;
         drop(bar);
+        // Refused only now, so that --lookups hides an empty file from the servers too.
+        if let Some(source) = self.from.as_ref().filter(|_| items.len() == self.keys.len()) {
+            return Err(Failure::Usage(format!("{source} has no keys, so nothing was checked")));
+        }
+        let checked = checked?;
         session.terminal.warn(&client.take_warnings());
         session.terminal.warn(checked.edition.warning().as_slice());
         if let Some(verification) = verification(&checked.edition) {
@@ -123,9 +128,6 @@ impl Check {
         // What a whole key is depends on the list's kind.
         let found = file.keys_for_series(&content, series.newest().await?.hashed.map(|list| list.key_kind))?;
         session.terminal.warn(&found.warnings);
-        if found.keys.is_empty() {
-            session.terminal.warn(&[format!("{source} has no keys")]);
-        }
         let keys = found.keys.numbered_keys().map(|(line, key)| (line, Ok(key.to_vec())));
         let bad_lines = found.bad_lines.into_iter().map(|(line, error)| (line, Err(error.to_string())));
         let doubts: HashMap<_, _> = found.doubtful_lines.into_iter().collect();

@@ -34,7 +34,7 @@ Examples:
     after_help = "\
 In a list that was published with --keys, a key may be spelt as people type it,
 and MATCH is the entry that was found. A key that is not valid for the list's
-kind is an error. A hash whose length differs from the list's gets a warning.
+kind is an error, and so is a hash whose length differs from the list's.
 
 The exit code is 0 for listed and unlisted keys alike. To tell them apart in a
 script, use `series check`."
@@ -79,6 +79,11 @@ impl Get {
         }
         let mut doubtful_lines: HashMap<_, _> = listed.doubtful_lines.drain(..).collect();
         session.terminal.warn(&listed.warnings);
+        if let Some(source) =
+            reading.from.as_ref().filter(|_| listed.keys.is_empty() && reading.lookups.unwrap_or(0) == 0)
+        {
+            return Err(Failure::Usage(format!("{source} has no keys; to hide that from the servers, give --lookups")));
+        }
         let keys = reading.keys_before(&listed);
         let mut lookups = series.get_many(keys.clone()).mode(reading.mode.into());
         if let Some(exactly) = reading.lookups {

@@ -60,7 +60,7 @@ impl Key {
         match verdict {
             Verdict::Listed(_) => Self::Listed,
             Verdict::Unlisted => Self::Unlisted,
-            Verdict::Invalid(invalid) if invalid.has_wrong_length() => Self::TooShort,
+            Verdict::Invalid(invalid) if invalid.to_string().contains("40") => Self::TooShort,
             Verdict::Invalid(_) => Self::NotHexadecimal,
         }
     }
@@ -71,6 +71,16 @@ async fn check(reader: &Series, keys: &[Key]) -> Method {
     let checked = reader.check(keys.iter().map(|key| key.text())).await.expect("verdicts");
     assert_eq!(checked.verdicts.iter().map(Key::of).collect::<Vec<_>>(), keys);
     checked.method
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_check_of_no_keys_is_an_error_unless_it_asks_for_lookups() {
+    let experiment = Experiment::start(&HASHES, Endpoints::One, Mode::Pir);
+    for check in [experiment.reader.check([""; 0]), experiment.reader.check([""; 0]).exactly(0)] {
+        assert_eq!(check.await.expect_err("it has no keys").reason(), "INVALID_ARGUMENT");
+    }
+    let padded = experiment.reader.check([""; 0]).exactly(2).await.expect("it makes its lookups");
+    assert_eq!((padded.verdicts.len(), padded.traffic.queries), (0, 2));
 }
 
 /// A new reader of a signed list, and the servers that watch it.

@@ -131,7 +131,7 @@ async fn a_cluster_of_the_released_operator_is_taken_over_without_a_restart() ->
 
 /// Gives every machine an image with the server of the latest release, and returns its tag.
 async fn load_released_image(sandbox: &Sandbox) -> Result<&'static str> {
-    const TAG: &str = "0.9.0";
+    const TAG: &str = "0.10.0";
     let server = Version::Released.program("silhouette-server")?;
     let steps = format!("FROM silhouette:{}\nCOPY silhouette-server /usr/local/bin/\n", env!("CARGO_PKG_VERSION"));
     let file = format!("--file={}", sandbox.write("Dockerfile", &steps)?.display());

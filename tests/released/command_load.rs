@@ -66,11 +66,6 @@ impl CommandLoad {
         Ok(Self { commands, _mirror: mirror })
     }
 
-    /// The released command line at the released mirror, which copies the rounds `kept-*`.
-    pub(crate) fn at_mirror(&self) -> &Control {
-        &self.commands.at_mirror
-    }
-
     /// Checks that a node serves every acknowledged round, and the last acknowledged list. The load must be paused.
     pub(crate) async fn has_lost_nothing(&self, node: &Client) -> Result<()> {
         let [rounds, lists] = [&self.commands.rounds, &self.commands.lists].map(|count| count.load(Ordering::Relaxed));

@@ -32,30 +32,6 @@ async fn a_released_and_a_current_worker_agree_and_share_a_run() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn partitions_without_declared_vertices_finish_their_run_and_begin_no_other() -> Result<()> {
-    let parties = Parties::new(Version::Released).await?;
-    let split = parties.run_version(Version::Released, "split ring.txt --workers 2 --to p --budget 4").await?;
-    ensure!(split.code == 0, "{split:?}");
-    let client = parties.cluster.client()?;
-    let work = |run: &str, worker: usize| {
-        format!("triangles p/{worker}.txt --run {run} --worker w{worker} --workers 2 --epsilon 1 --trust any-node")
-    };
-    // The workers take turns, until only the first has paid.
-    for (worker, round) in [(0, "agreement-1"), (1, "agreement-1/confirmation"), (0, "degrees")] {
-        let published = eventually("the worker has published", async || {
-            ensure!(client.get_round(format!("old/{round}")).await?.workers_published == 1, "not yet");
-            Ok(())
-        });
-        kill_at(vec![parties.command(Version::Released, &work("old", worker))?], published).await?;
-    }
-    parties.succeed(&[&work("old", 0), &work("old", 1)]).await?;
-    parties.fail(&[&work("new", 0), &work("new", 1)], "--vertices").await?;
-    parties.have_spent(&["p/0.txt", "p/1.txt"], "1")?;
-    parties.cluster.passed();
-    Ok(())
-}
-
 /// All core numbers of a long ring with cross streets are 2.
 #[tokio::test(flavor = "multi_thread")]
 async fn half_finished_core_numbers_continue_and_all_workers_publish_the_same() -> Result<()> {

@@ -9,7 +9,5 @@ mod command_load;
 mod graph_workers;
 mod grpc_clients;
 mod mixed_versions;
-mod older_cluster_version;
-mod rounds_without_flags;
 mod series;
 mod signed_lists;

@@ -1,7 +1,5 @@
 //! The last release and the current one each open what the other stored, and work side by side in one cluster.
 
-use std::time::Duration;
-
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Agreement, Client, Mode, RoundSpec, RoundUid};
 use silhouette_harness::{
@@ -16,10 +14,9 @@ use silhouette_harness::{
     traffic::Traffic,
     waiting::eventually,
 };
-use silhouette_proto::{LATEST_VERSION, MINIMUM_VERSION, v1};
 use silhouette_tests::system::{load::Load, states::States};
 
-use super::{command_load::CommandLoad, rounds_without_flags};
+use super::command_load::CommandLoad;
 
 /// An open round, with the pairs that its workers are going to publish.
 struct OpenRound {
@@ -43,7 +40,7 @@ impl OpenRound {
 }
 
 /// Starts, publishes and reads a round with the command line.
-pub(crate) async fn run_round(control: &Control, id: &str) -> Result<()> {
+async fn run_round(control: &Control, id: &str) -> Result<()> {
     control.run(&["round", "start", id, "--workers", "1"]).await?.succeeded()?;
     let publish = ["round", "publish", id, "--worker", "w0", "--from", "-"];
     control.run_with_input(&publish, "vertex-1\t3\n").await?.succeeded()?;
@@ -94,7 +91,7 @@ async fn what_released_nodes_stored_opens_whole() -> Result<()> {
 }
 
 /// Stops a node in good order, and starts it with the program of this version.
-pub(crate) async fn restart_as(cluster: &mut Cluster, index: usize, version: Version) -> Result<()> {
+async fn restart_as(cluster: &mut Cluster, index: usize, version: Version) -> Result<()> {
     let node = cluster.node_mut(index);
     let status = node.stop().await?;
     ensure!(status.success(), "{} ended with {status}", node.name());
@@ -103,25 +100,13 @@ pub(crate) async fn restart_as(cluster: &mut Cluster, index: usize, version: Ver
     cluster.settled().await
 }
 
-const UPGRADE_DELAY: Duration = Duration::from_secs(1);
-
-/// Checks that a current leader keeps the cluster's version while this node runs the release, although the delay has passed.
-async fn holds_up_the_raise(cluster: &Cluster, released: usize) -> Result<()> {
-    eventually("a current node leads", async || make_leader(cluster, (released + 1) % 3).await).await?;
-    let client = cluster.client()?;
-    let spec = RoundSpec::for_workers(1).deadline(3 * UPGRADE_DELAY);
-    let timer = client.start_round("outlasts-the-delay", &spec).await?.uid;
-    cluster.node(released).wire()?.reaches(&timer.to_string(), v1::Phase::Failed).await?;
-    cluster.reaches_version(MINIMUM_VERSION).await
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_are_updated_and_back_and_then_raise_their_version_without_a_failed_call_or_a_lost_write() -> Result<()> {
+async fn nodes_are_updated_and_back_and_updated_again_without_a_failed_call_or_a_lost_write() -> Result<()> {
     const STAGES: [Version; 3] = [Version::Current, Version::Released, Version::Current];
     const LAST_RESTART: usize = 3 * STAGES.len() - 1;
     // The released command line deletes none of its rounds.
     let configuration = Configuration::short_times().number("rounds.max_rounds", 10_000);
-    let mut cluster = Cluster::running(Version::Released, 3, configuration.clone()).await?;
+    let mut cluster = Cluster::running(Version::Released, 3, configuration).await?;
     let client = cluster.client()?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 4).await?;
     let open = OpenRound::start(&client, "open-throughout", LAST_RESTART + 2).await?;
@@ -132,13 +117,6 @@ async fn nodes_are_updated_and_back_and_then_raise_their_version_without_a_faile
     load.advances().await?;
     let restarts = STAGES.into_iter().flat_map(|to| (0..3).map(move |index| (to, index)));
     for (worker, (to, index)) in restarts.enumerate() {
-        // The default delay keeps the way back open, and the last stage shortens it.
-        if worker / 3 == STAGES.len() - 1 {
-            cluster.node(index).configure(&configuration.clone().time("upgrade.delay", UPGRADE_DELAY))?;
-        }
-        if worker == LAST_RESTART {
-            holds_up_the_raise(&cluster, index).await?;
-        }
         restart_as(&mut cluster, index, to).await?;
         load.advances().await.with_context(|| format!("node {index} has become {to:?}"))?;
         open.publish(&client, worker).await?;
@@ -152,11 +130,7 @@ async fn nodes_are_updated_and_back_and_then_raise_their_version_without_a_faile
             .await
             .with_context(|| format!("node {index} as {to:?}"))?;
     }
-    cluster.reaches_version(LATEST_VERSION).await?;
-    load.advances().await.context("after the raise")?;
     open.publish(&client, LAST_RESTART + 1).await?;
-    // The last step in the release's manual does no harm.
-    cluster.control().of_version(Version::Released).run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
     load.end().await.context("a call failed during the update")?;
     client.wait(open.uid).await?;
     cluster.settled().await?;
@@ -166,10 +140,10 @@ async fn nodes_are_updated_and_back_and_then_raise_their_version_without_a_faile
         check_answers(&alone, uid, &pairs, Mode::Download).await?;
         commands.has_lost_nothing(&alone).await?;
     }
-    // A round from before the raise keeps no receipts, so a repetition must not pass unnoticed.
-    let repeated = client.publish(uid, "w0", pairs).await.err().context("the pairs count as compared")?;
-    ensure!(repeated.reason() == "PUBLICATION_UNCHECKED", "{repeated}");
-    rounds_without_flags::are_shared_by_both_versions(&cluster, commands.at_mirror()).await?;
+    // The receipt that released nodes have kept still tells a repetition from other pairs.
+    ensure!(client.publish(uid, "w0", pairs.clone()).await?.already, "the repetition counts as new");
+    let other = client.publish(uid, "w0", pairs[1..].to_vec()).await.err().context("other pairs have passed")?;
+    ensure!(other.reason() == "PUBLICATION_DIFFERS", "{other}");
     states.are_equal(&cluster).await?;
     drop(commands);
     cluster.passed();

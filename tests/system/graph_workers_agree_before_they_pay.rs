@@ -57,6 +57,27 @@ async fn a_partys_own_edge_list_never_reaches_a_node() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn partitions_without_declared_vertices_finish_their_run_and_begin_no_other() -> Result<()> {
+    let parties = two_parties().await?;
+    let work = |run: &str, worker: usize| {
+        format!("triangles p/{worker}.txt --run {run} --worker w{worker} --workers 2 --epsilon 1 --trust any-node")
+    };
+    // The workers take turns, until only the first has paid.
+    for (worker, round) in [(0, "old/agreement-1"), (1, "old/agreement-1/confirmation"), (0, "old/degrees")] {
+        parties.interrupt(&work("old", worker), round, 1).await?;
+    }
+    // Earlier releases split a graph without --vertices, and marked its partitions in this way.
+    for part in PARTS {
+        parties.write(part, &parties.read(part)?.replace("# all vertices: ", "# all vertices: +"))?;
+    }
+    parties.succeed(&[&work("old", 0), &work("old", 1)]).await?;
+    parties.fail(&[&work("new", 0), &work("new", 1)], "--vertices").await?;
+    parties.have_spent(&PARTS, "1")?;
+    parties.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn workers_that_differ_all_stop_and_a_corrected_run_keeps_its_name() -> Result<()> {
     let parties = two_parties().await?;
     let degrees = work(0, "degrees --epsilon 1000");

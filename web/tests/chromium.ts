@@ -28,7 +28,7 @@ export function servePackage(...folders: string[]): Promise<Site> {
   return Site.start(0, [fileURLToPath(new URL("..", import.meta.url)), ...folders], { "GET /": async () => "" });
 }
 
-/** Unpacks the package of a release such as `0.9` into a site's folder. Returns the path from which pages import it. */
+/** Unpacks the package of a release such as `0.10` into a site's folder. Returns the path from which pages import it. */
 export function unpackRelease(release: string, folder: string): string {
   const archive = fileURLToPath(new URL(`../../tests/silhouette-client-${release}.0.tgz`, import.meta.url));
   mkdirSync(join(folder, release), { recursive: true });

@@ -18,7 +18,7 @@ let path: string;
 
 before(async () => {
   const folder = join(node.folder, "site");
-  path = unpackRelease("0.9", folder);
+  path = unpackRelease("0.10", folder);
   writeFileSync(join(folder, "index.html"), "<!doctype html>");
   site = await Site.start(0, [folder]);
   await node.start(site.origin);

@@ -1,6 +1,6 @@
 //! Rounds without flags, beside the last release: what lookups and rounds cost, and how many rounds a default pod takes.
 //!
-//! This checkout's client publishes to the nodes of both builds. Each build's own command line looks the keys up.
+//! This checkout's client publishes to the nodes of both builds, and calls `get`. Each build's own command line looks the other keys up.
 
 use std::{
     path::Path,
@@ -29,8 +29,6 @@ const MILLION: u64 = 1_000_000;
 const PAIRS: [u64; 4] = [1_000, 100_000, 200_000, MILLION];
 /// Lengths of values, each with the most pairs that it is measured with.
 const LENGTHS: [(u32, u64); 3] = [(8, MILLION), (64, MILLION), (1_024, 100_000)];
-/// Without flags, the last release refuses longer values.
-const RELEASED_VALUE_BYTES: u32 = 64;
 
 const LOOKUPS: [Lookup; 6] =
     [Lookup::Get, Lookup::Keys(1), Lookup::Keys(10), Lookup::Keys(100), Lookup::Keys(1_000), Lookup::Keys(100_000)];
@@ -88,15 +86,12 @@ async fn measure_lookups(report: &mut Report, [old, new]: [&Path; 2], release: &
             continue;
         }
         let id = format!("{pairs}-{bytes}");
-        let options = if bytes > RELEASED_VALUE_BYTES { Options::Bounds } else { Options::None };
         let rounds = [
-            publish(&nodes[0], &Workers::of(&nodes[0], 1)?.with(options), &id, pairs, bytes).await?,
+            publish(&nodes[0], &Workers::of(&nodes[0], 1)?.with(Options::None), &id, pairs, bytes).await?,
             publish(&nodes[1], &Workers::of(&nodes[1], 1)?.with(Options::None), &id, pairs, bytes).await?,
         ];
         for lookup in LOOKUPS {
-            // The release's libraries send the same requests as its command line.
-            let released = if lookup == Lookup::Get { Lookup::Keys(1) } else { lookup };
-            let before = released.measure(&mut nodes[0], old, &id, bytes).await?;
+            let before = lookup.measure(&mut nodes[0], old, &id, bytes).await?;
             let now = lookup.measure(&mut nodes[1], new, &id, bytes).await?;
 
             let name = format!("{} pairs of {bytes} bytes, {}", grouped(pairs as f64), lookup.name());

@@ -124,7 +124,7 @@ pub(crate) async fn cluster_of(server: &Path, nodes: usize, configuration: Confi
     Ok(cluster)
 }
 
-/// The first two numbers of a server's version, such as `0.9`.
+/// The first two numbers of a server's version, such as `0.10`.
 pub(crate) fn release_of(server: &Path) -> Result<String> {
     let output = Command::new(server).arg("--version").output();
     let text = String::from_utf8(output.with_context(|| format!("cannot run {}", server.display()))?.stdout)?;

@@ -75,8 +75,6 @@ pub(crate) struct Workers {
 #[derive(Clone, Copy)]
 pub(crate) enum Options {
     None,
-    /// The most pairs, and the longest value.
-    Bounds,
     /// The most pairs, the exact length of values, and the expected lookups. Its table is that of `Size::plan`.
     FullHint,
     /// A plain round, with the most pairs and the exact length of values.
@@ -109,7 +107,6 @@ impl Workers {
         let spec = RoundSpec::for_workers(self.clients.len() as u32);
         match self.options {
             Options::None => spec,
-            Options::Bounds => spec.max_pairs(pairs).values_up_to(value_bytes),
             Options::FullHint => spec.max_pairs(pairs).values_of(value_bytes).expected_lookups(EXPECTED_LOOKUPS),
             Options::Plain => spec.max_pairs(pairs).values_of(value_bytes).plain(),
         }

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 /// After a release, also name its commit in `docs/operating/upgrading.md`, and begin the changelog again, keeping its warnings about
 /// stored data. Add an archive to `released_data_opens_whole.rs`, replace the package of `web/tests/released.test.ts` and the list
 /// in `released-addresses.txt`, and delete the code that only the programs of the release before it needed.
-const RELEASED: &str = "8f41818d";
+const RELEASED: &str = "ebb55650";
 
 /// The variable that names another folder than `~/.cache/silhouette/released`.
 const RELEASED_FOLDER: &str = "SILHOUETTE_RELEASED";
@@ -22,7 +22,7 @@ const BINARIES_FOLDER: &str = "SILHOUETTE_BINARIES";
 pub enum Version {
     /// This checkout.
     Current,
-    /// The last release, 0.9.
+    /// The last release, 0.10.
     Released,
 }
 

@@ -121,8 +121,8 @@ def test_a_check_of_no_keys_is_an_error_unless_it_asks_for_lookups(client: Clien
 
 def test_a_line_with_its_ending_is_never_unlisted(client: Client) -> None:
     series = client.series("checked-lines", public_key=SIGNER.public_key)
-    series.publish_hashed(["ann@a.example", "bo\n"], keys="text", sign_with=SIGNER)
-    results = series.check(["ann@a.example\n", "bo\n"]).results
-    assert results == (Invalid("followed by a line break; remove it"), Listed("bo\n", ""))
+    series.publish_hashed(["ann@a.example"], keys="text", sign_with=SIGNER)
+    results = series.check(["ann@a.example\n", "ann@a.example"]).results
+    assert results == (Invalid("followed by a line break; remove it"), Listed("ann@a.example", ""))
     with pytest.raises(InvalidKeyError):
         series.get("ann@a.example\n")

@@ -133,8 +133,8 @@ impl Search {
     }
 }
 
-/// Whether a key looks like a line of a file with its ending. Only a list of `text` keeps that ending, and may list the key without it.
-/// A binary key, such as a digest, may end in any byte.
+/// Whether a key looks like a line of a file with its ending. Only a list of `text` keeps that ending, and may list the key
+/// without it. A binary key, such as a digest, may end in any byte.
 fn ends_in_line_break(key: &[u8]) -> bool {
     matches!(key.last(), Some(b'\n' | b'\r')) && str::from_utf8(key).is_ok()
 }

@@ -1,6 +1,7 @@
 //! Rounds without flags, beside the last release: what lookups and rounds cost, and how many rounds a default pod takes.
 //!
-//! This checkout's client publishes to the nodes of both builds, and calls `get`. Each build's own command line looks the other keys up.
+//! This checkout's client publishes to the nodes of both builds, and calls `get`. Each build's own command line looks
+//! the other keys up.
 
 use std::{
     path::Path,

@@ -53,7 +53,7 @@ impl InputFile<'_> {
 
     fn json_keys(self, content: &[u8]) -> Result<KeysToFind, InputError> {
         let (text, is_damaged) = match self.source.text(content) {
-            Err(InputError::NotText { cause: DecodeError::NotUtf8 { .. }, .. }) => {
+            Err(InputError::NotText { cause: DecodeError::NotUtf8 { .. } | DecodeError::ZeroByte { .. }, .. }) => {
                 (String::from_utf8_lossy(content), true)
             }
             text => (text?, false),

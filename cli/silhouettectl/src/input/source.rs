@@ -101,7 +101,7 @@ impl Source {
     pub(super) fn text<'a>(&self, content: &'a [u8]) -> Result<Cow<'a, str>, InputError> {
         decode(content).map_err(|cause| {
             // Tables and JSON must be text.
-            let may_be_bytes = matches!(cause, DecodeError::NotUtf8 { .. })
+            let may_be_bytes = matches!(cause, DecodeError::NotUtf8 { .. } | DecodeError::ZeroByte { .. })
                 && self.format().is_none()
                 && !matches!(self, Self::Url(_));
             let advice = if may_be_bytes { "; --format tsv accepts any bytes" } else { "" };

@@ -141,7 +141,7 @@ impl Reading {
     /// Fails if the file has no keys, unless `--lookups` asks for lookups even then.
     pub(crate) fn refuse_empty(&self, listed: &KeysToFind) -> Result<(), Failure> {
         match &self.from {
-            Some(from) if listed.keys.is_empty() && self.lookups.is_none() && !from.is_null_device() => {
+            Some(from) if listed.keys.is_empty() && self.lookups.unwrap_or(0) == 0 && !from.is_null_device() => {
                 Err(Failure::Usage(format!(
                     "{from} has no keys, so the program that writes it may have failed; if it may be empty, give --lookups"
                 )))

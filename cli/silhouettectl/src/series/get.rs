@@ -79,11 +79,7 @@ impl Get {
         }
         let mut doubtful_lines: HashMap<_, _> = listed.doubtful_lines.drain(..).collect();
         session.terminal.warn(&listed.warnings);
-        if let Some(source) =
-            reading.from.as_ref().filter(|_| listed.keys.is_empty() && reading.lookups.unwrap_or(0) == 0)
-        {
-            return Err(Failure::Usage(format!("{source} has no keys; to hide that from the servers, give --lookups")));
-        }
+        reading.refuse_empty(&listed)?;
         let keys = reading.keys_before(&listed);
         let mut lookups = series.get_many(keys.clone()).mode(reading.mode.into());
         if let Some(exactly) = reading.lookups {

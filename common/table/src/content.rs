@@ -7,8 +7,8 @@ pub trait Content {
     /// What the keys are.
     fn keys(&self) -> Keys;
 
-    /// Whether the values are JSON documents, whose strings have quotes of their own.
-    fn has_json_values(&self) -> bool {
+    /// Whether quotes in the values say nothing about the table, since those are JSON documents or are not read.
+    fn ignores_quotes_in_values(&self) -> bool {
         false
     }
 

@@ -50,6 +50,11 @@ pub enum Problem {
     /// The first row may be data, or a header row.
     #[error("this looks like column names; add --header to skip the line, or --no-header to publish it")]
     Header,
+    /// There is a header row, but it may also be the comment or caption in this line.
+    #[error(
+        "the column names may be here or in line {0}; delete that line, and leave out --header unless this one has the names"
+    )]
+    TwoHeaders(usize),
     /// The first line has no value, and a blank line sets it off from the rows.
     #[error("this looks like a caption with a blank line below; remove it, or add a header row")]
     Caption,

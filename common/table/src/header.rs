@@ -49,6 +49,8 @@ pub enum Likelihood {
 /// What was found out about the header row.
 pub(crate) enum Header<'a> {
     Row(Row<'a>),
+    /// There is one, but it may be in either of two lines.
+    Unclear(usize, usize),
     /// This line is read as data, but may have column names.
     Suspected(usize, Likelihood),
     None,
@@ -58,34 +60,65 @@ pub(crate) fn find<'a>(sample: &Sample<'a>, layout: Layout<'_>, content: &dyn Co
     if let Some(row) = layout.named_columns().and_then(|names| with_names(sample, names)) {
         return Header::Row(row);
     }
-    if layout.format == Some(Format::Lines) && layout.has_header == Some(true) {
+    let (is_text, is_stated) = (content.keys() == Keys::Text, layout.has_header == Some(true));
+    if layout.format == Some(Format::Lines) && is_stated && is_text {
         return sample
             .rows()
             .find(|(kind, _)| *kind == RowKind::Data)
             .map_or(Header::None, |(_, row)| Header::Row(row));
     }
-    let may_have_one = layout.has_header != Some(false) && layout.format != Some(Format::Lines);
+    let may_have_one = layout.has_header.unwrap_or(layout.format != Some(Format::Lines));
     let Some(first) = sample.first_row().filter(|_| may_have_one) else { return Header::None };
 
-    let (is_text, likelihood) = (content.keys() == Keys::Text, likelihood(sample, first, layout, content));
+    let likelihood = likelihood(sample, first, layout, content);
     if content.has_default_columns(sample, first) || !is_text && likelihood == Some(Likelihood::High) {
         return Header::Row(first.clone());
     }
     if let Some(row) = candidates(sample).find(|row| content.has_default_columns(sample, row)) {
         return Header::Row(row);
     }
-    // Among text, a comment with a field for each column may also be a row.
-    let commented = sample.commented_row().filter(|_| is_text && sample.width > 1);
     let is_likely = likelihood >= Some(Likelihood::Fair);
-    match (layout.has_header, commented) {
-        (Some(true), Some(row)) if !is_likely => Header::Row(row),
-        (Some(true), _) if !is_likely && sample.caption_line().is_none() => Header::Row(sample.first_rows[0].clone()),
-        (Some(true), _) => Header::Row(first.clone()),
-        (_, Some(row)) if !is_likely && count_names(&row) > 1 => Header::Row(row),
-        (_, Some(row)) => Header::Suspected(if is_likely { first.line } else { row.line }, Likelihood::Fair),
-        _ => {
+    if is_stated {
+        return stated(sample, first, is_likely, content);
+    }
+    // Among text, a comment with a field for each column may also be a row.
+    match sample.commented_row().filter(|_| is_text && sample.width > 1) {
+        Some(row) if !is_likely && count_names(&row) > 1 => Header::Row(row),
+        Some(row) => Header::Suspected(if is_likely { first.line } else { row.line }, Likelihood::Fair),
+        None => {
             likelihood.filter(|_| is_text).map_or(Header::None, |likelihood| Header::Suspected(first.line, likelihood))
         }
+    }
+}
+
+/// The header row, if the user has said that there is one. It may also be a caption or a comment above the first row.
+fn stated<'a>(sample: &Sample<'a>, first: &Row<'a>, is_likely: bool, content: &dyn Content) -> Header<'a> {
+    let top = &sample.first_rows[0];
+    if count_names(first) == first.filled() || sample.caption_line().is_some() {
+        return Header::Row(first.clone());
+    } else if top.line < first.line {
+        return match (is_likely, top.fields.len()) {
+            (false, _) => Header::Row(top.clone()),
+            (true, 1) => Header::Row(first.clone()),
+            (true, _) => Header::Unclear(top.line, first.line),
+        };
+    }
+    let Some((comment_line, _)) = sample.leading_comments().last() else { return Header::Row(first.clone()) };
+    let has_number = |row: &Row<'_>| row.fields.iter().any(|field| is_number(field));
+    let has_key = first.fields.iter().any(|field| content.is_key(field));
+    // Between blanks or tabs, or in a single column, the words of any comment may be names.
+    let is_prose = sample.width > 1 && !sample.separator.character().is_whitespace();
+    match sample.commented_row() {
+        Some(row) if has_key || count_names(&row) > 0 => Header::Row(row),
+        Some(row) if sample.width > 1 && !has_number(&row) => {
+            if is_likely {
+                Header::Unclear(row.line, first.line)
+            } else {
+                Header::Row(row)
+            }
+        }
+        _ if is_likely || is_prose && !has_key && !has_number(first) => Header::Row(first.clone()),
+        _ => Header::Unclear(comment_line, first.line),
     }
 }
 
@@ -108,7 +141,7 @@ pub(crate) fn align(sample: &Sample<'_>, header: &mut Row<'_>, layout: Layout<'_
     let (above, below): (Vec<_>, Vec<_>) =
         sample.first_rows.iter().filter(|row| row.line != header.line).partition(|row| row.line < header.line);
     let are_unique = below.iter().map(|row| row.field(0)).collect::<HashSet<_>>().len() == below.len();
-    let are_quoted = below.iter().all(|row| row.quoted.first() == Some(&0));
+    let are_quoted = below.iter().all(|row| row.is_quoted(0));
     let counts_rows =
         |start| below.iter().zip(start..).all(|(row, number): (_, usize)| row.field(0).parse() == Ok(number));
     let are_numbered = sample.separator.character().is_whitespace() && (counts_rows(0) || counts_rows(1));
@@ -153,10 +186,11 @@ fn likelihood(sample: &Sample<'_>, first: &Row<'_>, layout: Layout<'_>, content:
         return None;
     }
 
-    // A field such as `bo` or `user7` is data if its column has the same, or `user8`.
+    // A field such as `bo` or `user7` is data if its column has the same, or `user8`. But `user` may name such a column.
     let stem = |text: &'_ str| text.replace(|character: char| character.is_ascii_digit(), "");
-    let is_like_its_column =
-        |column| is_word(name(column)) && cells(column).any(|cell| stem(cell) == stem(name(column)));
+    let has_digit = |field: &str| field.contains(|character: char| character.is_ascii_digit());
+    let is_like = |field: &str, cell: &str| cell == field || has_digit(field) && stem(cell) == stem(field);
+    let is_like_its_column = |column| is_word(name(column)) && cells(column).any(|cell| is_like(name(column), cell));
     let stands_out = |holds: &dyn Fn(&str) -> bool| {
         !columns.clone().any(is_like_its_column)
             && !columns.clone().any(|column| holds(name(column)))
@@ -170,7 +204,8 @@ fn likelihood(sample: &Sample<'_>, first: &Row<'_>, layout: Layout<'_>, content:
         row.fields.len() == first.fields.len() && (has_fraction || !row.fields.iter().take(2).any(|it| is_number(it)))
     };
     let names = count_names(first);
-    let recurs = below.iter().any(|row| row.fields.iter().any(|cell| !cell.is_empty() && first.fields.contains(cell)));
+    let words: HashSet<_> = first.fields.iter().filter(|field| !field.is_empty()).collect();
+    let recurs = below.iter().flat_map(|row| &row.fields).any(|cell| words.contains(cell));
     if stands_out(&is_number)
         || !has_number && stands_out(&|field| field.contains('@'))
         || has_row_numbers
@@ -185,7 +220,6 @@ fn likelihood(sample: &Sample<'_>, first: &Row<'_>, layout: Layout<'_>, content:
     let mut selected = layout.numbered_columns();
     let key = selected.next().unwrap_or(0);
     let value = selected.next().unwrap_or(usize::from(key == 0));
-    let has_digit = |field: &str| field.contains(|character: char| character.is_ascii_digit());
     let is_unlike_values =
         is_word(name(value)) && (mostly(value, &is_number) || !has_digit(name(key)) && mostly(key, &has_digit));
     let has_key_name = KEY_NAMES.contains(&&*name(key).to_lowercase()) || name(key).to_lowercase().ends_with("_id");

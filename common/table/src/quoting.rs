@@ -38,7 +38,7 @@ pub(crate) fn decide<'a>(
         _ if has_quoted_keys(&sample) => return (sample, None),
         Separator::Lines => QuotedLines::of(sample.text).doubtful_line(),
         Separator::PlainTabs if has_quoted_separator(&sample) => return (sample, None),
-        Separator::PlainTabs => doubtful_line(&sample, content.has_json_values()),
+        Separator::PlainTabs => doubtful_line(&sample, content.ignores_quotes_in_values()),
         // Between blanks, the other reading would give these rows further fields.
         _ if sample.first_rows.iter().any(has_quoted_space) || is_text_quoted(&sample) => return (sample, None),
         _ => None,
@@ -49,20 +49,22 @@ pub(crate) fn decide<'a>(
 
 /// Whether the first column is in quotes, or the header row and all other text are, as R writes them.
 fn has_quoted_keys(sample: &Sample<'_>) -> bool {
-    let is_quoted = |row: &Row<'_>| row.quoted.first() == Some(&0);
     let is_missing = |row: &Row<'_>| MISSING.contains(&row.field(0));
+    let is_header = |row: &Row<'_>| row.quoted.len() == row.fields.len() && !has_stray_quotes(row);
     let rows = &sample.first_rows;
-    rows.iter().any(is_quoted) && rows.iter().all(|row| is_quoted(row) || is_missing(row))
-        || rows
-            .first()
-            .is_some_and(|first| is_quoted(first) && (first.misquoted.is_empty() || first.written.contains("\\\"")))
-            && !rows.iter().any(has_bare_word)
+    rows.iter().any(|row| row.is_quoted(0)) && rows.iter().all(|row| row.is_quoted(0) || is_missing(row))
+        || rows.first().is_some_and(is_header) && !rows.iter().any(has_bare_word)
+}
+
+/// Whether a row has quotes that neither a writer of CSV nor R would have put there. R writes a backslash before a quote.
+fn has_stray_quotes(row: &Row<'_>) -> bool {
+    !row.misquoted.is_empty() && !row.written.contains("\\\"")
 }
 
 /// Whether a row has text without quotes. R writes truth values in that way, and so does Python.
 fn has_bare_word(row: &Row<'_>) -> bool {
     let is_truth_value = |field: &str| ["true", "false"].iter().any(|value| field.eq_ignore_ascii_case(value));
-    let mut bare = (0..row.fields.len()).filter(|column| !row.quoted.contains(column)).map(|column| row.field(column));
+    let mut bare = (0..row.fields.len()).filter(|column| !row.is_quoted(*column)).map(|column| row.field(column));
     bare.any(|field| is_word(field) && !is_truth_value(field))
 }
 
@@ -81,19 +83,19 @@ fn has_quoted_space(row: &Row<'_>) -> bool {
 /// Whether text is usually in quotes.
 fn is_text_quoted(sample: &Sample<'_>) -> bool {
     let (bare, others): (Vec<_>, Vec<_>) = sample.first_rows.iter().partition(|row| has_bare_word(row));
-    others.iter().filter(|row| !row.quoted.is_empty()).count() > bare.len()
+    others.iter().filter(|row| !row.quoted.is_empty() && !has_stray_quotes(row)).count() > bare.len()
 }
 
 /// The first line between tabs whose quotes a writer of CSV may have added.
-fn doubtful_line(sample: &Sample<'_>, has_json_values: bool) -> Option<usize> {
-    if !has_json_values && is_text_quoted(sample) {
+fn doubtful_line(sample: &Sample<'_>, ignores_quotes_in_values: bool) -> Option<usize> {
+    if !ignores_quotes_in_values && is_text_quoted(sample) {
         return sample.first_rows.iter().find(|row| !row.quoted.is_empty()).map(|row| row.line);
     }
     let mut rows = sample.rows();
     while let Some((_, row)) = rows.advance() {
         let needs_quotes = |column: &usize| {
-            (*column == 0 || !has_json_values)
-                && !row.misquoted.contains(column)
+            (*column == 0 || !ignores_quotes_in_values)
+                && !row.is_misquoted(*column)
                 && row.field(*column).contains(QUOTED_CHARACTERS)
         };
         if row.quoted.iter().any(needs_quotes) {

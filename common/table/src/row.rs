@@ -34,6 +34,16 @@ impl Row<'_> {
         self.fields.get(column).map_or("", |field| field)
     }
 
+    /// Whether the field in a column begins with a quote.
+    pub(crate) fn is_quoted(&self, column: usize) -> bool {
+        self.quoted.binary_search(&column).is_ok()
+    }
+
+    /// Whether the field in a column goes on after its closing quote.
+    pub fn is_misquoted(&self, column: usize) -> bool {
+        self.misquoted.binary_search(&column).is_ok()
+    }
+
     /// Whether all fields are blank.
     pub fn is_blank(&self) -> bool {
         self.fields.iter().all(|field| field.trim_start().is_empty())

@@ -67,7 +67,10 @@ impl<'a> Sample<'a> {
         sample.first_rows = sample.read_first_rows();
         let widths = sample.first_rows.iter().map(|row| row.fields.len());
         sample.width = widths.max_by_key(|width| (sample.rows_of_width(*width), *width)).unwrap_or(1);
-        sample.is_padded = sample.width > 1 && sample.first_rows.iter().all(|row| sample.has_padding(row));
+        let has_space = |row: &Row<'_>| row.written.contains(&format!("{} ", separator.character()));
+        sample.is_padded = sample.width > 1
+            && sample.first_rows.iter().all(|row| sample.has_padding(row))
+            && sample.first_rows.iter().any(has_space);
         if sample.is_padded {
             sample.first_rows = sample.read_first_rows();
         }
@@ -129,7 +132,7 @@ impl<'a> Sample<'a> {
         let (kind, length) = match (read, &self.header) {
             _ if is_comment || self.is_declaration(row.written, row.line) => (RowKind::Comment, None),
             (Err(error), _) => (RowKind::Bad(error), None),
-            _ if !row.quoted.is_empty() && row.fields.len() != self.width && row.written.contains("\\\"") => {
+            _ if !row.quoted.is_empty() && !row.has_width(self.width) && row.written.contains("\\\"") => {
                 (RowKind::Bad(RowError::EscapedQuote), None)
             }
             (Ok(length), _) if row.is_blank() => (RowKind::Blank, Some(length)),
@@ -203,11 +206,23 @@ impl<'a> Sample<'a> {
             let is_spaced =
                 comment.starts_with("#Fields: ") && !text.contains('\t') && self.separator.character() == '\t';
             let row = Splitter::new(if is_spaced { Separator::LogBlanks } else { self.separator }).row(text, line)?;
-            (row.fields.len() == self.width && !row.is_blank() && !self.is_declaration(comment, line)).then_some(row)
+            (row.fields.len() == self.width && !row.is_blank()).then_some(row)
         };
-        let above = (1..self.first_rows.first()?.line).zip(lines(self.text));
         // Zeek writes the types of the columns below their names.
-        above.filter(|(_, comment)| !comment.starts_with("#types\t")).filter_map(row).last()
+        self.leading_comments().filter(|(_, comment)| !comment.starts_with("#types\t")).filter_map(row).last()
+    }
+
+    /// The comments above the rows, with their lines.
+    pub(crate) fn leading_comments(&self) -> impl Iterator<Item = (usize, &'a str)> {
+        let above = (1..self.first_rows.first().map_or(0, |row| row.line)).zip(lines(self.text));
+        above.filter(|(line, text)| self.is_comment(text) && !self.is_declaration(text, *line))
+    }
+
+    /// How many of the first rows lack the usual number of fields. Empty ones at the end do not count.
+    pub(crate) fn uneven_rows(&self) -> usize {
+        let narrowest = self.first_rows.iter().map(|row| row.fields.len()).min().unwrap_or(1);
+        let uneven = |width| self.first_rows.iter().filter(|row| !row.has_width(width)).count();
+        uneven(self.width).min(uneven(narrowest))
     }
 
     fn rows_of_width(&self, width: usize) -> usize {

@@ -65,13 +65,15 @@ struct Rank {
     has_selected_names: bool,
     fit: Fit,
     is_mark: bool,
+    /// Among names, `1;2;0,5` has a decimal comma, since the semicolon has divided the row twice before it.
+    has_two_plain_fields: bool,
+    /// For a mark, the number of rows without it.
+    undivided_rows: Reverse<usize>,
     /// For a mark, the number of rows that lack the usual width.
     uneven_rows: Reverse<usize>,
     has_selected_numbers: bool,
     /// A wrong separator leaves quotes in its fields.
     has_no_stray_quotes: bool,
-    /// Among names, `1;2;0,5` has a decimal comma, since the semicolon has divided the row twice before it.
-    has_two_plain_fields: bool,
 }
 
 impl Rank {
@@ -79,17 +81,21 @@ impl Rank {
         let is_mark = sample.width > 1 && !sample.separator.is_blank();
         let is_stray = |field: &Cow<'_, str>| matches!(field, Cow::Borrowed(text) if text.contains('"'));
         let has_stray_quotes = |row: &Row<'_>| !row.misquoted.is_empty() || row.fields.iter().any(is_stray);
-        let begins_plainly = |row: &Row<'_>| !row.fields.iter().take(2).any(|field| field.contains([',', ';', '|']));
+        let has_mark =
+            |row: &Row<'_>, column| !row.is_quoted(column) && row.field(column).contains(['\t', ',', ';', '|']);
+        let begins_plainly = |row: &Row<'_>| !has_mark(row, 0) && !has_mark(row, 1);
+        let undivided_rows = sample.first_rows.iter().filter(|row| row.fields.len() == 1).count();
         Self {
             has_selected_names: layout.named_columns().is_some_and(|names| header::with_names(sample, names).is_some()),
             fit: content.fit(sample),
             is_mark,
-            uneven_rows: Reverse(if is_mark { sample.first_rows.len() - sample.evenness() } else { 0 }),
-            has_selected_numbers: layout.numbered_columns().all(|column| column < sample.width),
-            has_no_stray_quotes: is_mark && !sample.first_rows.iter().any(has_stray_quotes),
             has_two_plain_fields: is_mark
                 && content.keys() != Keys::Text
                 && (sample.separator == TABS || sample.most(begins_plainly)),
+            undivided_rows: Reverse(if is_mark { undivided_rows } else { 0 }),
+            uneven_rows: Reverse(if is_mark { sample.uneven_rows() } else { 0 }),
+            has_selected_numbers: layout.numbered_columns().all(|column| column < sample.width),
+            has_no_stray_quotes: is_mark && !sample.first_rows.iter().any(has_stray_quotes),
         }
     }
 }
@@ -112,12 +118,13 @@ fn may_have_blanks(words: &Sample<'_>, layout: Layout<'_>, keys: Keys) -> bool {
     if keys != Keys::Text {
         return keys == Keys::Names || words.is_divided();
     }
+    let selects_later_column = layout.numbered_columns().any(|column| column > 0);
     // A single word above the others is the name of their one column.
-    if !words.is_divided() || words.first_rows[0].fields.len() == 1 {
+    if !words.is_divided() || words.first_rows[0].fields.len() == 1 && !selects_later_column {
         return false;
     }
-    let is_selected = layout.numbered_columns().any(|column| column > 0)
-        || layout.named_columns().is_some_and(|names| header::with_names(words, names).is_some());
+    let is_selected =
+        selects_later_column || layout.named_columns().is_some_and(|names| header::with_names(words, names).is_some());
     if !is_selected && words.first_rows.iter().any(|row| row.written.contains('\t')) {
         return false;
     }
@@ -125,12 +132,18 @@ fn may_have_blanks(words: &Sample<'_>, layout: Layout<'_>, keys: Keys) -> bool {
     let has_numbers = words.most(|row| row.fields.iter().any(|word| is_numeric(word)));
     let is_log = words.evenness() * 5 >= words.first_rows.len() * 4
         && words.most(|row| row.fields.iter().any(|word| is_word(word)));
-    let (rows, is_counted) = (&words.first_rows, |row: &Row<'_>| is_number(row.field(1)));
+    let (rows, is_counted) =
+        (&words.first_rows, |row: &Row<'_>| is_number(row.field(1)) || is_not_finite(row.field(1)));
     let has_counts = words.width == 2 && (words.most(is_counted) || rows.len() > 1 && rows[1..].iter().all(is_counted));
     let has_quoted_words = words.most(|row| row.quoted.len() > 1 && row.misquoted.is_empty());
     is_selected
         || has_quoted_words
         || !layout.is_csv() && (has_counts || has_numbers && (is_log || layout.columns.is_some()))
+}
+
+/// Whether a word is `inf` or `NaN`, as programs write them. `Nan` and `Infinity` are also names.
+fn is_not_finite(word: &str) -> bool {
+    matches!(word.trim_start_matches('-'), "inf" | "Inf" | "nan" | "NaN")
 }
 
 /// Whether the first column is selected among lines that all have the same number of words, such as `Ann Alder` or `ann red`.
@@ -154,14 +167,17 @@ fn are_tabs_blanks(sample: &Sample<'_>) -> bool {
 
 /// Doubts the separator of keys and values, if every row suggests another reading.
 fn suggests_another(sample: &Sample<'_>, layout: Layout<'_>) -> Option<Problem> {
+    let rows = sample.first_rows.get(usize::from(layout.has_header == Some(true))..)?;
+    let all = |holds: fn(&Row<'_>) -> bool| !rows.is_empty() && rows.iter().all(holds);
     let remedy = match sample.separator {
         _ if sample.width != 2 => return None,
+        Separator::Mark(b'|') if layout.columns.is_none() && all(ends_in_count) => {
+            return Some(Problem::Separator('|', ' '));
+        }
         Separator::Mark(b',' | b';') => "at their commas or semicolons with --format csv",
         Separator::Blanks if layout.columns.is_none() => "at their spaces with --column 1,2",
         _ => return None,
     };
-    let rows = &sample.first_rows[usize::from(layout.has_header == Some(true))..];
-    let all = |holds: fn(&Row<'_>) -> bool| !rows.is_empty() && rows.iter().all(holds);
     let reason = if !sample.separator.is_blank() && all(ends_in_number_with_comma) {
         "the comma may be part of a number"
     } else if all(is_wrapped) {
@@ -172,6 +188,11 @@ fn suggests_another(sample: &Sample<'_>, layout: Layout<'_>) -> Option<Problem> 
         return None;
     };
     Some(Problem::OtherSeparator { reason, remedy })
+}
+
+/// `sp|P12345 3`, but not `ann| 3`.
+fn ends_in_count(row: &Row<'_>) -> bool {
+    row.field(1).trim().rsplit_once(' ').is_some_and(|(_, last)| is_number(last))
 }
 
 /// `alice 3,5` and `Alderland 2,866`, but neither `Alder, 3` nor `Route 66;2,5`.

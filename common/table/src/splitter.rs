@@ -145,7 +145,7 @@ impl Splitter {
             note_quotes(row, written);
             if first_line(written).0.len() < written.len() {
                 long_fields += 1;
-                if long_fields > MAX_LONG_FIELDS || row.misquoted.contains(&row.fields.len()) {
+                if long_fields > MAX_LONG_FIELDS || row.is_misquoted(row.fields.len()) {
                     return Err(RowError::OpenQuote);
                 }
                 line_breaks += lines(written).count() - 1;

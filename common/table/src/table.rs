@@ -50,6 +50,7 @@ impl<'a> Table<'a> {
                 sample.body_line = sample.first_rows.first().map_or(0, |first| first.line).max(row.line + 1);
                 sample.header = Some(row);
             }
+            Header::Unclear(above, line) => doubt = doubt.or(Some(Problem::TwoHeaders(above).in_line(line))),
             Header::Suspected(line, likelihood) => suspected_header = Some((line, likelihood)),
             // A file of only comments has no column to select.
             Header::None if sample.first_rows.is_empty() && layout.columns.is_some() => sample.body_line = usize::MAX,

@@ -196,7 +196,7 @@ impl Keys<'_> {
         let lacks_query = || !key.contains('?') && is_query(row.field(column + 1).trim());
         if row.line_breaks > 0 {
             self.doubt(row.line, LONG_ROW);
-        } else if row.misquoted.contains(&column) {
+        } else if row.is_misquoted(column) {
             self.doubt(row.line, MISQUOTED);
         } else if column + 1 == self.table.width && !row.has_width(self.table.width) {
             // Only the rows of a log get here with further fields.

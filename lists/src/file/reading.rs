@@ -152,7 +152,9 @@ fn read_table(
             RowRole::Other(_) => {}
             RowRole::Bad(finding) => entries.reject(finding, whole),
             RowRole::CutOff => return Err(FileError::OpenQuote { line: row.line }),
-            RowRole::Entry if row.misquoted.iter().any(|column| *column == key || selection.value == Some(*column)) => {
+            RowRole::Entry
+                if row.is_misquoted(key) || selection.value.is_some_and(|column| row.is_misquoted(column)) =>
+            {
                 entries.reject(Finding::Misquoted, whole)
             }
             RowRole::Entry if is_split_at_blanks && is_text && row.fields.len() != table.width => {

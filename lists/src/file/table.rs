@@ -35,7 +35,7 @@ impl Content for Expectation {
     }
 
     fn is_key(&self, field: &str) -> bool {
-        is_typical(self.kind, field)
+        is_typical(self.kind, field) || self.kind == KeyKind::Ip && is_sink(field)
     }
 
     fn fit(&self, sample: &Sample<'_>) -> Fit {

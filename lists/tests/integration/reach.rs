@@ -138,3 +138,8 @@ fn counts_of_reports_and_a_common_gateway_are_not_taken_for_ranges() {
     read(Ip, &(numbered("10.0.0.%\t1", 200) + "10.1.1.16\t8\n")).warns(&[]);
     table(Ip, &numbered("10.0.0.%,10.0.5.1", 20), "1").warns(&[]);
 }
+
+#[test]
+fn a_first_row_with_the_loopback_address_is_no_header() {
+    table(Ip, "127.0.0.1,loop\n192.0.2.1,a\n192.0.2.9,b\n", "1").lists("127.0.0.1 192.0.2.1", "");
+}

@@ -31,8 +31,8 @@ impl Content for Expectation<'_> {
         Keys::Text
     }
 
-    fn has_json_values(&self) -> bool {
-        self.kind == ValueType::Json
+    fn ignores_quotes_in_values(&self) -> bool {
+        self.kind == ValueType::Json || self.values == Values::Ignored
     }
 
     fn has_default_columns(&self, sample: &Sample<'_>, row: &Row<'_>) -> bool {
@@ -64,7 +64,7 @@ pub(super) fn read(text: &str, layout: Layout<'_>, kind: ValueType, values: Valu
     let selection = match layout.columns {
         Some(columns) => {
             let (key, value) = table.select(columns)?;
-            let width = table.header().map_or(table.width, |header| header.fields.len());
+            let width = column_names(&table).map_or(table.width, |header| header.fields.len());
             Selection { key, value: value.filter(|_| values != Values::Ignored), width: Some(width) }
         }
         None => Selection::by_default(&table, layout, values)?,
@@ -97,8 +97,7 @@ impl Selection {
             Values::Optional => !has_one_column || table.width > 1 && table.evenness() == table.first_rows.len(),
             Values::Ignored => false,
         };
-        let (header, has_tabs) =
-            (table.header().filter(|header| header.fields.len() > 1), table.separator.character() == '\t');
+        let (header, has_tabs) = (column_names(table), table.separator.character() == '\t');
         let (key, value) = match header {
             Some(header) => Self::named_in(header, has_values, has_tabs)?,
             None => (0, 1),
@@ -124,8 +123,8 @@ impl Selection {
             // `name,key` may be turned around, or have each name's key as its value.
             _ if header.has_width(2) && header.position(KEY) == Some(1) => Problem::NoColumn(VALUE),
             _ if header.has_width(2) => return Ok((0, 1)),
+            _ if !has_values && has_tabs && header.position(KEY).is_none() => return Ok((0, 0)),
             (Some(key), _) if !has_values => return Ok((key, 0)),
-            (None, _) if !has_values && has_tabs => return Ok((0, 0)),
             (Some(_), _) => Problem::NoColumn(VALUE),
             (None, _) => Problem::NoColumn(KEY),
         };
@@ -193,13 +192,20 @@ impl Selection {
                 Problem::NoTab
             }
             Some(width) if !row.has_width(width) => Problem::Fields { found: row.fields.len(), expected: width },
-            _ if row.misquoted.iter().any(|column| *column == self.key || self.value == Some(*column)) => {
+            _ if row.is_misquoted(self.key) || self.value.is_some_and(|column| row.is_misquoted(column)) => {
                 Problem::Misquoted
             }
             _ => return Ok(()),
         };
         Err(Place::line(row.line).with(problem))
     }
+}
+
+/// The header row, if its fields are the names of the columns. Between spaces, a name may have several words.
+fn column_names<'t, 'a>(table: &'t Table<'a>) -> Option<&'t Row<'a>> {
+    table
+        .header()
+        .filter(|row| row.fields.len() > 1 && (!table.separator.is_blank() || row.fields.len() == table.width))
 }
 
 /// A value as it is parsed. JSON keeps its own quotes, even if the keys before its tabs lose theirs.

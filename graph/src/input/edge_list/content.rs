@@ -1,5 +1,7 @@
 //! What an edge list shows about its table: where a vertex ends, and which names its two ends have.
 
+use std::collections::HashSet;
+
 use silhouette_table::{Content, Fit, Keys, Row, Sample, Separator, is_number};
 
 use super::titles;
@@ -25,8 +27,8 @@ impl Content for Edges {
         let is_first = sample.first_row().is_some_and(|first| first.line == row.line);
         let is_comment = sample.first_rows.first().is_some_and(|first| row.line < first.line);
         let below = sample.first_rows.iter().filter(|other| other.line > row.line && other.fields != row.fields);
-        let cells: Vec<_> = below.flat_map(|other| &other.fields).map(|cell| cell.trim()).collect();
-        let is_vertex = |field: &str| is_number(field) || !field.is_empty() && cells.contains(&field);
+        let cells: HashSet<_> = below.flat_map(|other| &other.fields).map(|cell| cell.trim()).collect();
+        let is_vertex = |field: &str| is_number(field) || !field.is_empty() && cells.contains(field);
         let has_ends = if is_first {
             titles::surely_name_ends(&row.fields, &cells)
         } else {
@@ -77,6 +79,18 @@ mod tests {
         ] {
             assert_eq!(rows(text), [(1, fields.to_owned())], "{text}");
         }
+    }
+
+    #[test]
+    fn a_further_field_in_one_row_does_not_change_the_separator() {
+        assert_eq!(rows("1;2;0,5\n2;3;0,7;x\n3;4;1,5")[0], (1, "1/2/0,5".to_owned()));
+        let text = "Snow, Jon\tStark, Arya\t3\nSnow, Jon\tTully, Cat\nTully, Cat\tStark, Arya\t1";
+        assert_eq!(rows(text)[0], (1, "Snow, Jon/Stark, Arya/3".to_owned()));
+    }
+
+    #[test]
+    fn a_column_may_be_named_as_its_vertices_begin() {
+        assert_eq!(rows("user,item,rating\nuser1,item1,5\nuser2,item1,3")[0], (2, "user1/item1/5".to_owned()));
     }
 
     #[test]

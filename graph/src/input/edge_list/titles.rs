@@ -1,6 +1,6 @@
 //! Finds the columns of an edge's ends by their names.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::HashSet};
 
 use silhouette_table::simplified;
 
@@ -47,7 +47,7 @@ const VERTEX_WORDS: [&str; 21] = [
 ];
 
 /// Whether a row names the ends of an edge. Vertices may be called `node1` and `node2` too, but then the other cells look like that.
-pub(super) fn surely_name_ends(titles: &[Cow<'_, str>], cells: &[&str]) -> bool {
+pub(super) fn surely_name_ends(titles: &[Cow<'_, str>], cells: &HashSet<&str>) -> bool {
     let letters = |text: &str| text.replace(|character: char| !character.is_alphabetic(), "");
     let is_unlike_vertices = |[one, _]: [usize; 2]| {
         let title = titles[one].trim();

@@ -261,3 +261,56 @@ fn columns_are_turned_only_by_both_names() {
 fn a_space_before_a_quote_counts_as_padding() {
     assert_eq!(text("ann, \"red, green\"\nbo, blue\n"), Ok(vec![pair(1, "ann", "red, green"), pair(2, "bo", "blue")]));
 }
+
+/// The first key of a file whose name implies no format, if it is said to have a header row.
+fn first_key_below_header(text: &str, kind: Option<ValueType>) -> Result<String, String> {
+    read_as("-", text, Some(true), kind).map(|read| read.listed().remove(0).1)
+}
+
+#[test]
+fn a_stated_header_row_never_takes_the_place_of_a_pair() {
+    for content in [
+        "# setting\tvalue\nann\tlocalhost\nbo\t8080\ncy\t3\n",
+        "# student,mark\nann,absent\nbo,3\ncy,4\n",
+        "# exported Jan 8, 2027\nFrucht,Farbe\nann,rot\nbo,braun\n",
+        "# made by a script\nname\tcount\nann\t3\n",
+        "vertex core number\nann 3\nbo 4\n",
+        "name,tags\nann,x|y\nbo,z|w,\ncy,a|b,\n",
+    ] {
+        assert_eq!(first_key_below_header(content, Some(ValueType::Text)), Ok("ann".to_owned()), "{content:?}");
+    }
+    for (content, kind) in [
+        ("## name and count\nann\t3\nbo\t4\n", Some(ValueType::Text)),
+        ("name,\nann,absent\nbo,3\ncy,4\n", Some(ValueType::Text)),
+        ("# my staff\nann\nbo\n", None),
+    ] {
+        let refusal = first_key_below_header(content, kind).expect_err(content);
+        assert!(refusal.starts_with("line 2: the column names may be here or in line 1"), "{refusal}");
+    }
+}
+
+#[test]
+fn keys_are_looked_up_whatever_the_other_columns_have() {
+    for content in ["name\tid\tscore\nann\t17\t3\nbo\t18\t4\n", "name\tnote\nann\t\"x, y\"\nbo\tz\n"] {
+        assert_eq!(first_key_below_header(content, None), Ok("ann".to_owned()), "{content:?}");
+    }
+}
+
+#[test]
+fn a_bar_does_not_cut_keys_that_have_a_count_after_a_space() {
+    assert!(text("sp|P12345 3\ntr|Q67890 4\n").is_err_and(|refusal| refusal.contains("`sep=|` or `sep= `")));
+    assert_eq!(text("sep= \nsp|P12345 3\n"), Ok(vec![pair(2, "sp|P12345", "3")]));
+}
+
+#[test]
+fn numbers_after_a_space_need_not_be_finite() {
+    assert_eq!(text("a 0\nb inf\nc NaN\n"), Ok(vec![pair(1, "a", "0"), pair(2, "b", "inf"), pair(3, "c", "NaN")]));
+}
+
+#[test]
+fn one_row_does_not_remove_quotes_or_spaces() {
+    assert!(text("\"Heroes\"\t1977\n1999\t1982\n").is_err_and(|refusal| refusal.contains("--format tsv to keep")));
+    let rows: Vec<_> = (0..100).map(|number| format!("k{number},\n")).collect();
+    let pairs = read(&format!("{}z,  indented\n", rows.concat())).expect("it is a table");
+    assert_eq!(pairs.last(), Some(&pair(101, "z", "  indented")));
+}

@@ -132,6 +132,24 @@ async fn logs_and_tables_give_their_recorded_answers() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_flags_that_published_a_table_also_check_it() -> Result<()> {
+    const TABLE: &str = ",0\nann,3\nbo,5\n";
+    let (cluster, folder) = (Cluster::of(1, Configuration::short_times()).await?, tempfile::tempdir()?);
+    let (control, key_file) = (cluster.control(), folder.path().join("list.key").display().to_string());
+    let key = control.run(&["series", "keygen", &key_file]).await?.stdout;
+    let flags = ["staff", "--from", "-", "--column", "1", "--header", "--format", "csv"];
+    let publish = [&["series", "publish"][..], &flags, &["--keys", "text", "--sign-with", &key_file]].concat();
+    control.run_with_input(&publish, TABLE).await?.succeeded()?;
+    for (command, code) in [("check", 8), ("get", 0)] {
+        let read = [&["series", command][..], &flags, &["--public-key", key.trim_end()]].concat();
+        let outcome = control.run_with_input(&read, TABLE).await?;
+        ensure!(outcome.code == code && outcome.stdout.lines().count() == 2, "{outcome:?}");
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_file_with_a_listed_key_never_passes() -> Result<()> {
     let (cluster, folder) = (Cluster::of(1, Configuration::short_times()).await?, tempfile::tempdir()?);
     let (control, key_file) = (cluster.control(), folder.path().join("list.key").display().to_string());

@@ -210,7 +210,7 @@ fn likelihood(sample: &Sample<'_>, first: &Row<'_>, layout: Layout<'_>, content:
         || !has_number && stands_out(&|field| field.contains('@'))
         || has_row_numbers
         || is_numbered && below.iter().all(is_unlike_numbering)
-        || names == first.filled() && !recurs
+        || names > 0 && names == first.filled() && !recurs
     {
         return Some(Likelihood::High);
     } else if sample.width == 1 {

@@ -28,7 +28,7 @@ pub struct Sample<'a> {
     pub width: usize,
     pub(crate) comments: Comments,
     /// Whether a space follows every separator, as in `ann, 3`.
-    is_padded: bool,
+    pub(crate) is_padded: bool,
     /// The header row, once it is known.
     pub(crate) header: Option<Row<'a>>,
     /// The first line that may have data.
@@ -82,7 +82,9 @@ impl<'a> Sample<'a> {
         let (mut rows, mut fields) = (Vec::new(), 0);
         while !rest.is_empty() && rows.len() < SAMPLE_ROWS && fields < SAMPLE_FIELDS {
             let ((first, mut length), mut row) = (first_line(rest), Row::in_line(line));
-            if !self.is_comment(first) && !self.is_declaration(first, line) {
+            if self.is_declaration(first, line) {
+                length = declaration_length(rest);
+            } else if !self.is_comment(first) {
                 // An open quote is not followed to the end of a large file.
                 let read = splitter.read(&rest[..rest.floor_char_boundary(2 * MAX_LINE_BYTES)], &mut row);
                 length = read.unwrap_or(0).max(length);
@@ -130,7 +132,8 @@ impl<'a> Sample<'a> {
         let is_full = read.is_ok() && row.fields.len() == self.width && row.line >= self.body_line;
         let is_comment = self.is_comment(row.written) && !(self.comments == Comments::AmongText && is_full);
         let (kind, length) = match (read, &self.header) {
-            _ if is_comment || self.is_declaration(row.written, row.line) => (RowKind::Comment, None),
+            _ if self.is_declaration(row.written, row.line) => (RowKind::Comment, Some(declaration_length(text))),
+            _ if is_comment => (RowKind::Comment, None),
             (Err(error), _) => (RowKind::Bad(error), None),
             _ if !row.quoted.is_empty() && !row.has_width(self.width) && row.written.contains("\\\"") => {
                 (RowKind::Bad(RowError::EscapedQuote), None)
@@ -230,9 +233,18 @@ impl<'a> Sample<'a> {
     }
 }
 
-/// Whether a row repeats a header row. One that has only numbers could also be data.
+/// The length of a line such as `sep=;`. If that was put before a saved file, the file's byte-order mark follows it.
+fn declaration_length(text: &str) -> usize {
+    text.len() - without_mark(&text[first_line(text).1..]).len()
+}
+
+fn without_mark(text: &str) -> &str {
+    text.strip_prefix('\u{feff}').unwrap_or(text)
+}
+
+/// Whether a row repeats a header row, as where files were joined. One that has only numbers could also be data.
 fn repeats(row: &Row<'_>, header: &Row<'_>) -> bool {
-    row.written == header.written && row.written.contains(char::is_alphabetic)
+    without_mark(row.written) == header.written && row.written.contains(char::is_alphabetic)
 }
 
 /// A row as it is written, with a single quote in place of each quoted text.

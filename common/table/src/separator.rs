@@ -20,6 +20,7 @@ use crate::{
 };
 
 const TABS: Separator = Separator::Mark(b'\t');
+const COMMAS: Separator = Separator::Mark(b',');
 
 /// The text with its most likely separator, and the reason if that is in doubt.
 pub(crate) fn choose<'a>(text: &'a str, layout: Layout<'_>, content: &dyn Content) -> (Sample<'a>, Option<TableError>) {
@@ -109,6 +110,10 @@ fn is_rival(best: (Rank, &Sample<'_>), other: (Rank, &Sample<'_>), layout: Layou
         _ if !rank.is_mark || !other_rank.is_mark => false,
         (TABS, _) if !is_csv => false,
         (_, TABS) if !is_csv && keys == Keys::Text => rank.has_selected_names == other_rank.has_selected_names,
+        // In `Alder, Ann;3`, a few rows without a value do not make the comma the separator.
+        (COMMAS, Separator::Mark(b';')) if best.is_padded && keys == Keys::Text => {
+            rank.has_selected_names == other_rank.has_selected_names
+        }
         _ => rank == other_rank,
     }
 }
@@ -118,13 +123,13 @@ fn may_have_blanks(words: &Sample<'_>, layout: Layout<'_>, keys: Keys) -> bool {
     if keys != Keys::Text {
         return keys == Keys::Names || words.is_divided();
     }
-    let selects_later_column = layout.numbered_columns().any(|column| column > 0);
-    // A single word above the others is the name of their one column.
-    if !words.is_divided() || words.first_rows[0].fields.len() == 1 && !selects_later_column {
+    // A single word above the others is the name of their one column, unless they begin with R's row names.
+    let has_row_name = |row: &Row<'_>| row.fields.len() > 1 && row.is_quoted(0) && row.misquoted.is_empty();
+    if !words.is_divided() || words.first_rows[0].fields.len() == 1 && !words.most(has_row_name) {
         return false;
     }
-    let is_selected =
-        selects_later_column || layout.named_columns().is_some_and(|names| header::with_names(words, names).is_some());
+    let is_selected = layout.numbered_columns().any(|column| column > 0)
+        || layout.named_columns().is_some_and(|names| header::with_names(words, names).is_some());
     if !is_selected && words.first_rows.iter().any(|row| row.written.contains('\t')) {
         return false;
     }

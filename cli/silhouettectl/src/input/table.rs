@@ -162,7 +162,7 @@ impl Selection {
             self.check(row, table, is_default)?;
             let mut key = row.field(self.key);
             if is_default && table.width == 1 {
-                key = key_before_tab(row, values)?;
+                key = key_before_tab(row, table, values)?;
             }
             if key.is_empty() {
                 return Err(Place::field(row.line, KEY).with(Problem::EmptyKey));
@@ -216,10 +216,14 @@ fn field<'r>(row: &'r Row<'_>, column: usize, table: &Table<'_>, layout: Layout<
 }
 
 /// The key of a line. A few lines may have values after a tab, if those are ignored anyway.
-fn key_before_tab<'r>(row: &'r Row<'_>, values: Values) -> Result<&'r str, LocatedProblem> {
+fn key_before_tab<'r>(row: &'r Row<'_>, table: &Table<'_>, values: Values) -> Result<&'r str, LocatedProblem> {
     match row.field(0).split_once('\t').filter(|_| !row.written.starts_with('"')) {
         Some((_, value)) if values != Values::Ignored && !value.trim().is_empty() => {
-            Err(Place::line(row.line).with(Problem::LoneValue))
+            let (with_tab, others): (Vec<_>, Vec<_>) = table.body().partition(|row| row.written.contains('\t'));
+            Err(match others.first().filter(|_| others.len() <= with_tab.len()) {
+                Some(other) => Place::line(other.line).with(Problem::NoTab),
+                None => Place::line(row.line).with(Problem::LoneValue),
+            })
         }
         Some((key, _)) => Ok(key),
         None => Ok(row.field(0)),

@@ -50,7 +50,7 @@ pub(crate) struct Check {
     #[arg(long, value_name = "FILE")]
     from: Option<Source>,
     /// Column of the table in --from that has the keys: its name, or its number, counting from 1
-    #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with_all = ["format", "header"])]
+    #[arg(long, value_name = "COLUMN", requires = "from")]
     column: Option<Columns>,
     #[command(flatten)]
     layout: Layout,

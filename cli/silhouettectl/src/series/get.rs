@@ -45,7 +45,7 @@ pub(crate) struct Get {
     #[command(flatten)]
     reading: Reading,
     /// Column of the table in --from that has the keys: its name, or its number, counting from 1
-    #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with_all = ["format", "header"])]
+    #[arg(long, value_name = "COLUMN", requires = "from")]
     column: Option<Columns>,
     /// Accept only a list that is signed with this key and has not expired; repeat the flag to accept several keys
     #[arg(long = "public-key", value_name = "KEY", allow_hyphen_values = true)]

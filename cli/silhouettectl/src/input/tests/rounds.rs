@@ -28,7 +28,7 @@ fn look_up(name: &str, flags: &str, content: &str) -> Result<Vec<String>, String
 }
 
 /// Files with the pairs `alice` = 3 and `bob` = 5, and the flags that select them.
-const FILES: [(&str, &str, &str); 23] = [
+const FILES: [(&str, &str, &str); 24] = [
     ("years.csv", "name,2027", "name,2026,2027\nalice,1,3\nbob,2,5\n"),
     ("feed.csv", "1,2", "# A feed\n\"alice\", \"3\"\n\"bob\", \"5\"\n\x1a"),
     ("r.tsv", "--header", "\"name\"\t\"count\"\n\"alice\"\t3\n\"bob\"\t5\n"),
@@ -42,6 +42,7 @@ const FILES: [(&str, &str, &str); 23] = [
     ("pandas.csv", "name,count", ",name,count\n0,alice,3\n1,bob,5\n"),
     ("r.csv", "name,count", "\"\",\"name\",\"count\"\n\"1\",\"alice\",3\n\"2\",\"bob\",5\n"),
     ("r.txt", "name,count", "\"name\" \"city\" \"count\"\n\"alice\" \"St Gallen\" 3\n\"bob\" \"Graz\" 5\n"),
+    ("vector.txt", "--header 1,2", "\"x\"\n\"alice\" 3\n\"bob\" 5\n"),
     ("untitled.csv", "2,3", "31,alice,3\n45,bob,5\n"),
     ("titled.csv", "--header 2,3", "age,name,count\n31,alice,3\n45,bob,5\n"),
     ("spaces.txt", "1,2", "alice 3\nbob 5\n"),

@@ -314,3 +314,16 @@ fn one_row_does_not_remove_quotes_or_spaces() {
     let pairs = read(&format!("{}z,  indented\n", rows.concat())).expect("it is a table");
     assert_eq!(pairs.last(), Some(&pair(101, "z", "  indented")));
 }
+
+#[test]
+fn a_row_without_a_value_does_not_make_a_comma_in_the_keys_the_separator() {
+    let content = "Alder, Ann;3\nBirch, Bo;5\nCedar, Cy;7\nElm, Ed\n";
+    assert!(text(content).is_err_and(|refusal| refusal.contains("`sep=,` or `sep=;`")));
+}
+
+#[test]
+fn the_byte_order_mark_of_a_file_that_was_joined_to_another_is_no_part_of_a_key() {
+    assert_eq!(read("sep=;\n\u{feff}ann;3,5\r\n"), Ok(vec![pair(2, "ann", "3,5")]));
+    let joined = read("key,value\nann,3\n\u{feff}key,value\nbo,5\n");
+    assert_eq!(joined, Ok(vec![pair(2, "ann", "3"), pair(4, "bo", "5")]));
+}

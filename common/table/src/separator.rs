@@ -62,6 +62,7 @@ pub(crate) fn choose<'a>(text: &'a str, layout: Layout<'_>, content: &dyn Conten
 
 /// How well a separator suits a text. The fields are compared in their order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a criterion of its own")]
 struct Rank {
     has_selected_names: bool,
     fit: Fit,

@@ -171,7 +171,7 @@ impl Keys<'_> {
                 RowRole::Other(kind) if is_skipped(selection, layout, row, kind) => {}
                 RowRole::Other(RowKind::Caption) => self.reject(line, UNUSUAL_ROW),
                 RowRole::CutOff | RowRole::Bad(Finding::OpenQuote) => {
-                    bad_rows.push((line, FileError::OpenQuote { line }))
+                    bad_rows.push((line, FileError::OpenQuote { line }));
                 }
                 RowRole::Bad(Finding::LongLine) => bad_rows.push((line, DecodeError::LongLine { line }.into())),
                 RowRole::Bad(Finding::Misquoted) => self.reject(line, MISQUOTED),

@@ -155,7 +155,7 @@ fn read_table(
             RowRole::Entry
                 if row.is_misquoted(key) || selection.value.is_some_and(|column| row.is_misquoted(column)) =>
             {
-                entries.reject(Finding::Misquoted, whole)
+                entries.reject(Finding::Misquoted, whole);
             }
             RowRole::Entry if is_split_at_blanks && is_text && row.fields.len() != table.width => {
                 entries.reject(Finding::UnevenWords, whole);

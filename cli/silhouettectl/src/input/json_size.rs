@@ -39,7 +39,7 @@ impl JsonSize {
                     self.documents += u64::from(self.depth == 0);
                 }
                 b',' if self.depth == 1 && self.documents == 0 => {
-                    (self.commas, self.last_comma) = (self.commas + 1, position)
+                    (self.commas, self.last_comma) = (self.commas + 1, position);
                 }
                 _ => {}
             }

@@ -171,7 +171,7 @@ impl<'a> Body<'_, 'a> {
         // Numbers beside `source` and `target` are ids or properties of the edges.
         let are_ends_certain = !self.titles.is_empty() && titles::is_certain_source(&self.titles, ends[0]);
         let is_rival =
-            |column: &usize| !ends.contains(column) && !(are_ends_certain && self.cells(*column).all(is_number));
+            |column: &usize| !(ends.contains(column) || are_ends_certain && self.cells(*column).all(is_number));
         !self.has_vertex_rows() && columns.iter().any(is_rival)
     }
 

@@ -125,7 +125,9 @@ fn text_of(bytes: &[u8]) -> String {
 /// Sorted, and without loops.
 fn as_edges(rows: impl Iterator<Item = [String; 2]>) -> Vec<[String; 2]> {
     let mut edges: Vec<_> = rows.filter(|[one, other]| one != other).collect();
-    edges.iter_mut().for_each(|edge| edge.sort());
+    for edge in &mut edges {
+        edge.sort();
+    }
     edges.sort();
     edges
 }

@@ -73,6 +73,7 @@ mod the_command_line_checks_keys;
 mod the_command_line_converts_values;
 mod the_command_line_has_dry_runs;
 mod the_command_line_is_scriptable;
+mod the_command_line_keeps_its_json;
 mod the_command_line_looks_up_files;
 mod the_command_line_reads_files;
 mod the_command_line_says_what_is_wrong;

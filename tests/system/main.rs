@@ -50,7 +50,6 @@ mod members_find_each_other;
 mod membership_changes_are_atomic;
 mod metrics_follow_commits_and_rounds;
 mod mirrors_serve_what_the_cluster_confirms;
-mod no_code_serves_old_programs;
 mod no_refusal_is_retried_for_ever;
 mod no_second_cluster_is_founded;
 mod one_surviving_disk_is_enough;

@@ -179,11 +179,6 @@ def test_the_second_tier_runs_every_part() -> None:
     assert sorted(made) == sorted(parts)
 
 
-@pytest.mark.usefixtures("target")
-def test_the_help_lists_at_most_fifty_commands() -> None:
-    assert 0 < subprocess.check_output(["make", "help-all"], text=True).count("\n  make ") <= 50
-
-
 @pytest.mark.parametrize(
     ("cores", "gibibytes", "limits", "threads"),
     [

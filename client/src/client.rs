@@ -70,8 +70,6 @@ pub(crate) struct Listing {
     pub(crate) limits: Limits,
     /// The node's clock, in whole seconds, unless a proxy has removed the header `date`.
     pub(crate) date: Option<SystemTime>,
-    /// The cluster's version; 0 if it is below [`MINIMUM_VERSION`], and the node is too old to raise it by itself.
-    cluster_version: u32,
 }
 
 /// How a new round relates to the other parts of its list.
@@ -197,7 +195,6 @@ impl Client {
         if let (Some(spec), Some(uid)) = (&mut request.spec, options.seed_of) {
             spec.seed_of_uid = uid.to_string();
         }
-        self.check_before_start().await?;
         let ask = |connection| {
             let request = request.clone();
             async move { rounds(connection).start_round(request).await }
@@ -214,18 +211,16 @@ impl Client {
         Ok(StartRoundRequest { round_id, spec: Some(spec.to_wire()), only_worker, ..Default::default() })
     }
 
-    /// Fails if the nodes are too old to start a round. It asks them only if the cluster was seen below the minimum version.
-    pub(crate) async fn check_before_start(&self) -> Result<(), Error> {
-        if self.network.is_outdated() {
-            Box::pin(self.listing_before_start()).await?;
-        }
-        Ok(())
-    }
-
-    /// Reads a round that was started. A client that has made no call before learns only here that the nodes are too old.
+    /// Reads a round that was started, unless its nodes are so old that they silently drop the options that they do not know.
     pub(crate) fn started(&self, response: StartRoundResponse, spec: &RoundSpec) -> Result<Round, Error> {
         if let Some(round) = response.round.as_ref().filter(|round| round.cluster_version < MINIMUM_VERSION) {
-            return Err(nodes_too_old(&format!("round {} may lack options and is not used", round.round_id)));
+            let problem = format!(
+                "the cluster is below version {MINIMUM_VERSION} and its nodes run an earlier release, so round {} may lack \
+                 options and is not used; update all nodes to Silhouette {}, which raises the version by itself",
+                round.round_id,
+                env!("CARGO_PKG_VERSION")
+            );
+            return Err(Error::precondition(Reason::Unimplemented, problem));
         }
         let round = Round::from_response(response.round)?;
         self.cache.note_started(round.uid, spec.expected_lookups);
@@ -351,13 +346,7 @@ impl Client {
         Ok(self.listing().await?.limits)
     }
 
-    /// The listing on which a new round is based. Fails if the nodes are too old to start one.
-    pub(crate) async fn listing_before_start(&self) -> Result<Listing, Error> {
-        let listing = self.listing().await?;
-        if listing.cluster_version == 0 { Err(nodes_too_old("no round was started")) } else { Ok(listing) }
-    }
-
-    async fn listing(&self) -> Result<Listing, Error> {
+    pub(crate) async fn listing(&self) -> Result<Listing, Error> {
         let mut listed = Vec::new();
         let mut page_token = String::new();
         loop {
@@ -378,7 +367,7 @@ impl Client {
             }
             if page.next_page_token.is_empty() {
                 let limits = page.limits.into_iter().collect();
-                return Ok(Listing { rounds: listed, limits, date, cluster_version: page.cluster_version });
+                return Ok(Listing { rounds: listed, limits, date });
             }
             page_token = page.next_page_token;
         }
@@ -488,14 +477,4 @@ impl Client {
     pub async fn shape(&self, round: impl Into<RoundName>) -> Result<Shape, Error> {
         Ok(with_request_id(self.source().describe(&round.into())).await?.latest_shape())
     }
-}
-
-/// The refusal to use a cluster whose nodes would silently drop the options that they do not know.
-fn nodes_too_old(outcome: &str) -> Error {
-    let problem = format!(
-        "the cluster is below version {MINIMUM_VERSION} and its nodes run an earlier release, so {outcome}; update all nodes to \
-         Silhouette {}, which raises the version by itself",
-        env!("CARGO_PKG_VERSION")
-    );
-    Error::precondition(Reason::Unimplemented, problem)
 }

@@ -14,14 +14,7 @@ mod retrying_call;
 mod waiting;
 mod web;
 
-use std::{
-    future::Future,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{future::Future, sync::Arc, time::Duration};
 
 pub use address::Address;
 pub(crate) use connection::Connection;
@@ -32,12 +25,9 @@ pub(crate) use link::Link;
 use pace::Pace;
 use pending::PendingCalls;
 pub(crate) use retrying_call::RetryingCall;
-use silhouette_proto::{
-    MINIMUM_VERSION,
-    v1::{
-        Configuration, ListMembersRequest, MemberState, cluster_client::ClusterClient,
-        retrieval_client::RetrievalClient, rounds_client::RoundsClient,
-    },
+use silhouette_proto::v1::{
+    Configuration, ListMembersRequest, MemberState, cluster_client::ClusterClient, retrieval_client::RetrievalClient,
+    rounds_client::RoundsClient,
 };
 #[cfg(not(test))]
 pub(crate) use silhouette_tls::Dialer;
@@ -136,8 +126,6 @@ impl Call {
 pub(crate) struct Network {
     directory: Directory,
     settings: Settings,
-    /// Whether the last configuration that a node has sent was of a cluster below [`MINIMUM_VERSION`].
-    is_outdated: AtomicBool,
     pub(crate) pace: Pace,
     pending: PendingCalls,
     pub(crate) warnings: Warnings,
@@ -149,16 +137,10 @@ impl Network {
         Self {
             directory: Directory::new(endpoints, turn),
             settings,
-            is_outdated: AtomicBool::new(false),
             pace: Pace::default(),
             pending: PendingCalls::default(),
             warnings: Warnings::default(),
         }
-    }
-
-    /// Whether the cluster was last seen below the version at which rounds can start.
-    pub(crate) fn is_outdated(&self) -> bool {
-        self.is_outdated.load(Ordering::Relaxed)
     }
 
     pub(crate) const fn settings(&self) -> &Settings {
@@ -363,7 +345,6 @@ impl Network {
         if !configuration.members.iter().any(|member| votes(member.state)) {
             return false;
         }
-        self.is_outdated.store(configuration.version < MINIMUM_VERSION, Ordering::Relaxed);
         if !self.settings.discover_members {
             return true;
         }

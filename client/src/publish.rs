@@ -64,11 +64,6 @@ impl<'a> Publish<'a> {
         self
     }
 
-    /// Has no effect, since nodes always compare a repeated publication with the first one.
-    pub fn compare(self) -> Self {
-        self
-    }
-
     async fn run(mut self) -> Result<Published, Error> {
         let network = Arc::clone(&self.client.network);
         let (pairs, total) = (self.chunks.pairs(), self.chunks.bytes_before(self.chunks.len()));
@@ -103,9 +98,7 @@ impl<'a> Publish<'a> {
         attempts: &mut RetryingCall,
         id: [u8; 16],
     ) -> Result<Option<(RoundUid, v1::Published)>, Error> {
-        // The answer to a batch does not show whether the nodes are too old to start a round.
-        let needs_check = matches!(self.destination, Destination::Start(..)) && self.client.network.is_outdated();
-        if self.chunks.len() > 1 || needs_check {
+        if self.chunks.len() > 1 {
             return Ok(None);
         }
         let batch = EncodedBatch {
@@ -117,7 +110,7 @@ impl<'a> Publish<'a> {
             }),
             upload_id: id.to_vec().into(),
             chunk: self.chunks.encoded(0).unwrap_or_default().chunk,
-            chunks_digest: self.chunks.short_commit().chunks_digest,
+            chunks_digest: self.chunks.chunks_digest(),
         };
         let request = PublishBatchRequest { worker: self.worker.clone(), encoded: Some(batch), ..Default::default() };
         let response = attempts.try_once(async |connection| rounds(connection).publish_batch(request).await).await?;
@@ -139,7 +132,6 @@ impl<'a> Publish<'a> {
             Destination::Round(uid) => return Ok(*uid),
             Destination::Start(id, spec) => (self.client.start_request(id.clone(), spec)?, spec),
         };
-        self.client.check_before_start().await?;
         loop {
             let request = request.clone();
             let ask = async |connection| rounds(connection).start_round(request).await;

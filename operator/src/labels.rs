@@ -108,9 +108,6 @@ pub const INHERITED: &str = "silhouette.dev/inherited";
 /// it removes the mark.
 pub const RELEASED: &str = "silhouette.dev/released";
 
-/// On a StatefulSet: always `3`. It tells the operator of 0.9, after a rollback, that the pod template has all its defaults.
-pub const POD_DEFAULTS: &str = "silhouette.dev/pod-defaults";
-
 /// On a pod template and its pods: when `kubectl rollout restart` last asked for new pods.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 

@@ -381,15 +381,14 @@ def test_both_kinds_of_clients_have_the_same_methods(kinds: tuple[type, type]) -
 
 
 @pytest.mark.filterwarnings("error")
-@pytest.mark.parametrize("compare", [False, True])
-def test_a_restart_succeeds_and_a_second_run_fails(client: Client, compare: bool) -> None:
-    round = client.start_round(f"compared-{compare}", RoundSpec(workers=1, value_type=int))
+def test_a_restart_succeeds_and_a_second_run_fails(client: Client) -> None:
+    round = client.start_round("compared", RoundSpec(workers=1, value_type=int))
     client.publish(round, "w0", {"k": 1, "l": 2})
     client.wait(round)
-    assert client.publish(round, "w0", {"l": 2, "k": 1}, compare=compare) == Published(pairs=2, already=True)
+    assert client.publish(round, "w0", {"l": 2, "k": 1}) == Published(pairs=2, already=True)
     for keys, values in [(["k", "l"], [1, 3]), (["k"], [1])]:
         with pytest.raises(RefusedError, match="give its rounds new names") as refused:
-            client.publish_array(round, "w0", keys, values, compare=compare)
+            client.publish_array(round, "w0", keys, values)
         assert refused.value.reason == "PUBLICATION_DIFFERS"
 
 

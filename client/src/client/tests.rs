@@ -5,7 +5,6 @@ use std::{convert::Infallible, future::ready};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use http_body_util::{BodyExt as _, Full};
-use parking_lot::Mutex;
 use prost::Message as _;
 use silhouette_proto::v1;
 use tokio_stream::wrappers::UnboundedReceiverStream;
@@ -76,9 +75,6 @@ async fn futures_may_be_spawned() -> Result<(), Error> {
     Ok(())
 }
 
-/// The methods that a node was called with, apart from `ListMembers`.
-type Calls = Arc<Mutex<Vec<String>>>;
-
 /// The answer of a node that accepts every call, as nodes do that cannot raise their cluster's version by themselves.
 fn answer(method: &str, version: u32) -> Vec<u8> {
     let round_uid = "01".repeat(16);
@@ -93,18 +89,15 @@ fn answer(method: &str, version: u32) -> Vec<u8> {
             let round = Some(v1::Round { round_uid, spec, phase, cluster_version: version, ..Default::default() });
             StartRoundResponse { round }.encode_to_vec()
         }
-        "PublishBatch" => v1::PublishBatchResponse { round_uid, ..Default::default() }.encode_to_vec(),
         _ => Vec::new(),
     }
 }
 
 /// A new client of such a node.
-fn client_at(version: u32) -> (Client, Calls) {
-    let ((host, connections), calls) = (Host::new(), Calls::default());
-    let record = Arc::clone(&calls);
+fn client_at(version: u32) -> Client {
+    let (host, connections) = Host::new();
     let service = tower::service_fn(move |request: http::Request<Body>| {
         let method = request.uri().path().rsplit('/').next().expect("a method");
-        record.lock().extend((method != "ListMembers").then(|| method.to_owned()));
         let message = answer(method, version);
         let frame = Bytes::from([&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat());
         let status = http::HeaderMap::from_iter([(tonic::Status::GRPC_STATUS, 0.into())]);
@@ -114,37 +107,14 @@ fn client_at(version: u32) -> (Client, Calls) {
     let incoming = UnboundedReceiverStream::new(connections).map(Ok::<_, Infallible>);
     tokio::spawn(Server::builder().serve_with_incoming(service, incoming));
     let address = Simulation::start().address_of([&host]);
-    (Client::builder().endpoint(address).build().expect("a client"), calls)
-}
-
-#[track_caller]
-fn assert_too_old<T: std::fmt::Debug>(outcome: Result<T, Error>) {
-    let error = outcome.expect_err("the node is too old");
-    assert_eq!(error.known_reason(), Some(Reason::Unimplemented), "{error}");
-    assert!(error.to_string().contains("update all nodes"), "{error}");
-}
-
-#[tokio::test(start_paused = true)]
-async fn no_round_or_list_is_started_in_a_cluster_that_is_known_to_be_too_old() {
-    let ((client, calls), spec) = (client_at(MINIMUM_VERSION - 1), RoundSpec::for_workers(1));
-    assert_too_old(client.start_and_publish("r", &spec, "w", [("key", "value")]).await);
-    assert_too_old(client.start_round("r", &spec).await);
-    assert_too_old(client.series("list").publish([("key", "value")]).await);
-    let list = ListBuilder::new(KeyKind::Text).expect("a salt").finish().expect("it is in memory");
-    assert_too_old(client.series("list").publish_hashed(list).min_keys(0).await);
-    assert_eq!(*calls.lock(), ["ListRounds"; 4]);
+    Client::builder().endpoint(address).build().expect("a client")
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_round_that_an_old_node_has_started_is_not_used() {
-    assert_too_old(client_at(MINIMUM_VERSION - 1).0.start_round("r", &RoundSpec::for_workers(1)).await);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_current_cluster_is_not_asked_for_its_version() -> Result<(), Error> {
-    let ((client, calls), spec) = (client_at(MINIMUM_VERSION), RoundSpec::for_workers(1));
-    client.start_and_publish("r", &spec, "w", [("key", "value")]).await?;
-    client.start_round("r", &spec).await?;
-    assert_eq!(*calls.lock(), ["PublishBatch", "StartRound"]);
-    Ok(())
+    let spec = RoundSpec::for_workers(1);
+    let error = client_at(MINIMUM_VERSION - 1).start_round("r", &spec).await.expect_err("the node is too old");
+    assert_eq!(error.known_reason(), Some(Reason::Unimplemented), "{error}");
+    assert!(error.to_string().contains("update all nodes"), "{error}");
+    client_at(MINIMUM_VERSION).start_round("r", &spec).await.expect("the node is new enough");
 }

@@ -20,7 +20,7 @@ pub struct Check {
     pub ok: bool,
     /// An explanation for people if it fails. Its wording may change.
     pub message: String,
-    /// Why it fails, if that calls for a particular remedy. Nodes of Silhouette 0.9 never give a reason.
+    /// Why it fails, if that calls for a particular remedy.
     pub reason: Option<CheckReason>,
 }
 

@@ -4,8 +4,8 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use silhouette_proto::{
-    ChunkWriter, charged_bytes, chunk_pairs, chunks_digest, content_digest_of_chunks,
-    v1::{EncodedChunk, Pair, PublishChunk, PublishCommit},
+    ChunkWriter, charged_bytes, chunks_digest, content_digest_of_chunks,
+    v1::{EncodedChunk, PublishCommit},
 };
 
 /// Maximum number of bytes that a pair takes on the wire in addition to its key and value.
@@ -71,13 +71,6 @@ impl Chunks {
         Some(EncodedChunk { sequence, chunk: self.parts.get(usize::try_from(sequence).ok()?)?.clone() })
     }
 
-    /// A chunk for a cluster that does not accept encoded ones.
-    pub(super) fn decoded(&self, sequence: u64) -> Option<PublishChunk> {
-        let chunk = self.encoded(sequence)?.chunk;
-        let pair = |(key, value)| Pair { key: chunk.slice_ref(key), value: chunk.slice_ref(value) };
-        Some(PublishChunk { sequence, pairs: chunk_pairs(&chunk).map_while(Result::ok).map(pair).collect() })
-    }
-
     /// Total bytes of keys and values in the first `sequence` chunks.
     pub(super) fn bytes_before(&self, sequence: u64) -> u64 {
         let all = self.bytes_before.last().copied().unwrap_or_default();
@@ -94,20 +87,22 @@ impl Chunks {
         charged_bytes(self.len(), self.parts.iter().map(|chunk| chunk.len() as u64).sum(), self.pairs())
     }
 
-    /// The message that completes the publication, for a node that needs no content digest.
-    pub(super) fn short_commit(&self) -> PublishCommit {
-        self.commit.clone()
+    /// The digest of the encoded chunks, which is all that a batch needs.
+    pub(super) fn chunks_digest(&self) -> Bytes {
+        self.commit.chunks_digest.clone()
     }
 
     /// The message that completes the publication. The first call takes a third of a second for a million pairs.
     pub(super) fn commit(&self) -> PublishCommit {
         let digest = self.content_digest.get_or_init(|| content_digest_of_chunks(&self.parts).to_vec().into());
-        PublishCommit { digest: digest.clone(), ..self.short_commit() }
+        PublishCommit { digest: digest.clone(), ..self.commit.clone() }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use silhouette_proto::chunk_pairs;
+
     use super::*;
 
     fn pairs(count: u32) -> Vec<(Vec<u8>, Vec<u8>)> {
@@ -118,11 +113,8 @@ mod tests {
     fn every_pair_is_in_one_chunk_and_in_order() {
         let chunks = Chunks::of(pairs(1_000), 10 * (8 + PAIR_OVERHEAD_BYTES));
         assert_eq!((chunks.len(), chunks.pairs()), (100, 1_000));
-        let sent: Vec<_> =
-            (0..chunks.len()).flat_map(|sequence| chunks.decoded(sequence).expect("a chunk").pairs).collect();
-        let expected: Vec<_> =
-            pairs(1_000).into_iter().map(|(key, value)| Pair { key: key.into(), value: value.into() }).collect();
-        assert_eq!(sent, expected);
+        let sent = chunks.parts.iter().flat_map(|chunk| chunk_pairs(chunk)).map(|pair| pair.expect("a pair"));
+        assert_eq!(sent.map(|(key, value)| (key.to_vec(), value.to_vec())).collect::<Vec<_>>(), pairs(1_000));
         assert_eq!(chunks.encoded(100), None);
     }
 

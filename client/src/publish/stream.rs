@@ -81,8 +81,7 @@ impl Upload {
                     }
                 }
             }
-            // A chunk never arrived or was dropped with an abandoned upload, or the node needs the content digest after all.
-            // The next stream says what to send.
+            // A chunk never arrived or was dropped with an abandoned upload. The next stream says what to send.
             if matches!(&failure, Failure::Refused(refusal) if refusal.is(Reason::ChunkGap)) {
                 attempts.begin_again();
             } else {
@@ -131,8 +130,7 @@ impl Upload {
         send(&outgoing, Part::Header(self.header(relay)));
         let is_eager = self.chunks.len() <= 1 && total <= EAGER_BYTES;
         if is_eager {
-            // Whether the node accepts encoded chunks is not known yet.
-            self.chunk(0, false).into_iter().for_each(|chunk| send(&outgoing, chunk));
+            self.chunks.encoded(0).into_iter().for_each(|chunk| send(&outgoing, Part::EncodedChunk(chunk)));
             send(&outgoing, Part::Commit(self.chunks.commit()));
         }
         let mut service = rounds(connection.clone());
@@ -143,17 +141,16 @@ impl Upload {
             Ok(Err(status)) => return Ok(End::Lost(Failure::from_status(&status))),
             Err(_) => return Ok(End::Lost(Failure::silent(time_limit))),
         };
-        let v1::Resume { next_sequence: mut next, accepts_encoded_chunks, accepts_empty_digest } =
-            match self.event(&mut events).await {
-                Ok(Event::Resume(resume)) => resume,
-                Ok(_) => {
-                    return Err(Error::inconsistent(
-                        "the publication's stream",
-                        "it does not begin with the position to resume from",
-                    ));
-                }
-                Err(failure) => return Ok(End::Lost(failure)),
-            };
+        let mut next = match self.event(&mut events).await {
+            Ok(Event::Resume(resume)) => resume.next_sequence,
+            Ok(_) => {
+                return Err(Error::inconsistent(
+                    "the publication's stream",
+                    "it does not begin with the position to resume from",
+                ));
+            }
+            Err(failure) => return Ok(End::Lost(failure)),
+        };
         // If the cluster has dropped the upload as abandoned, it starts again from the first chunk.
         self.durable = Self::checked(next, 0, self.chunks.len())?;
         let mut committed = is_eager;
@@ -162,16 +159,14 @@ impl Upload {
         }
         loop {
             while next < self.durable + window
-                && let Some(chunk) = self.chunk(next, accepts_encoded_chunks)
+                && let Some(chunk) = self.chunks.encoded(next)
             {
-                send(&outgoing, chunk);
+                send(&outgoing, Part::EncodedChunk(chunk));
                 next += 1;
             }
             if next == self.chunks.len() && !committed {
                 let chunks = Arc::clone(&self.chunks);
-                let commit =
-                    if accepts_empty_digest { chunks.short_commit() } else { compute(move || chunks.commit()).await? };
-                send(&outgoing, Part::Commit(commit));
+                send(&outgoing, Part::Commit(compute(move || chunks.commit()).await?));
                 committed = true;
             }
             match self.event(&mut events).await {
@@ -233,14 +228,6 @@ impl Upload {
             worker: self.worker.clone(),
             upload_id: self.id.to_vec().into(),
             relay,
-        }
-    }
-
-    fn chunk(&self, sequence: u64, encoded: bool) -> Option<Part> {
-        if encoded {
-            self.chunks.encoded(sequence).map(Part::EncodedChunk)
-        } else {
-            self.chunks.decoded(sequence).map(Part::Chunk)
         }
     }
 }

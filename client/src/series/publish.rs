@@ -210,7 +210,7 @@ impl PublishList<'_> {
         let (series, ListOptions { value_type, retention, min_keys, baseline }) = (&self.series, self.options);
         let UnhashedContent { chunks, longest_key, suspicion, spec, may_be_empty } = &self.content;
         async move {
-            let Listing { rounds, limits, .. } = series.client.listing_before_start().await?;
+            let Listing { rounds, limits, .. } = series.client.listing().await?;
             let (rounds, pairs) = (series.select(rounds), chunks.pairs());
             if pairs == 0 && !may_be_empty {
                 return Err(Error::InvalidArgument(format!("the new list of series {} is empty", series.name)));

@@ -108,7 +108,6 @@ impl Children {
     pub fn stateful_set(&self, replicas: u32) -> Result<Value, ResourcesError> {
         let mut set = self.stateful_set.clone();
         (set["spec"]["replicas"], set["spec"]["template"]) = (json!(replicas), self.template.clone()?);
-        set["metadata"]["annotations"][labels::POD_DEFAULTS] = json!("3");
         Ok(set)
     }
 

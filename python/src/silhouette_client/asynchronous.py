@@ -65,14 +65,13 @@ class AsyncClient(Connection):
         pairs: Pairs,
         *,
         value_type: type[Value] | None = None,
-        compare: bool = False,
     ) -> Published:
         """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty."""
         call = self._publish(round, worker, pairs, value_type, None)
         return await asyncio.wrap_future(call)
 
     async def publish_array(
-        self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, *, compare: bool = False
+        self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike
     ) -> Published:
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
         call = self._publish_array(round, worker, keys, values, None)

@@ -74,7 +74,6 @@ class Client(Connection):
         pairs: Pairs,
         *,
         value_type: type[Value] | None = None,
-        compare: bool = False,
     ) -> Published:
         """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty.
 
@@ -87,7 +86,6 @@ class Client(Connection):
             worker: The worker's name.
             pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples. Numbers need a round with a `value_type`.
             value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
-            compare: Has no effect, since nodes always compare a repeated publication with the first one.
 
         >>> with connect() as client:
         ...     ranks = client.start_round("ranks-1", RoundSpec(workers=1, value_type=float))
@@ -98,9 +96,7 @@ class Client(Connection):
         call = self._publish(round, worker, pairs, value_type, progress)
         return result_shown(call, progress, "publishing")
 
-    def publish_array(
-        self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, *, compare: bool = False
-    ) -> Published:
+    def publish_array(self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike) -> Published:
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out.
 
         With a further axis, the values are a row for each key. A row is left out if any of its numbers is masked.

@@ -48,18 +48,6 @@ impl Node {
         self.is_copy() || self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::AheadOfLeader))
     }
 
-    /// What to add to a refusal if the node has stopped without a typed reason, and another release might give one.
-    fn advice_to_update(&self) -> Option<String> {
-        let (version, own) = (&self.status.identity.version, env!("CARGO_PKG_VERSION"));
-        self.fault().filter(|fault| fault.reason.is_none() && version != own).map(|_| {
-            format!(
-                "; but {} has stopped, and counts as damaged because Silhouette {version} does not say whether its data is \
-                 sound, so first restart it with Silhouette {own} and repeat the command",
-                self.endpoint
-            )
-        })
-    }
-
     /// Why its data cannot be trusted, or it may not start again.
     fn defect(&self) -> Option<&String> {
         let NodeStatus { fence, storage_damage, .. } = &self.status;
@@ -106,12 +94,11 @@ pub(super) fn choose<'a>(
         return Err(needs_no_recovery(led));
     }
 
-    let advice = with_data.iter().find_map(|node| node.advice_to_update()).unwrap_or_default();
     // As in an election, since a longer log may end with entries that a later leader has replaced.
     let sound = members().filter(|(node, _)| node.defect().is_none());
     let (node, configuration) = sound
         .max_by_key(|(node, _)| (node.status.last_term, node.status.last_index, node.status.rounds_held))
-        .ok_or_else(|| no_sound_member(with_data[0], &advice))?;
+        .ok_or_else(|| no_sound_member(with_data[0]))?;
     let is_able = |voter: &&Member| {
         with_data.iter().any(|node| node.status.identity.instance == voter.instance && !node.has_left())
     };
@@ -119,7 +106,7 @@ pub(super) fn choose<'a>(
     if able * 2 > voters {
         return Err(refusal(format!(
             "{able} of {voters} voters still have their data, which is a majority, so nothing has to be given up; \
-             silhouettectl cluster status says why they have no leader{advice}"
+             silhouettectl cluster status says why they have no leader"
         )));
     }
     let given_up = account_for_others(node, configuration, nodes, silent, lost)?;
@@ -127,7 +114,7 @@ pub(super) fn choose<'a>(
     if !others.is_empty() {
         return Err(refusal(format!(
             "{} has the latest sound data, and only one disk can be kept; stop {}, start {} again with an empty data \
-             directory, and repeat the command; keep the old data until a dry run shows that no round would be lost{advice}",
+             directory, and repeat the command; keep the old data until a dry run shows that no round would be lost",
             node.endpoint,
             others.iter().map(|other| other.endpoint.as_str()).collect::<Vec<_>>().join(" and "),
             if others.len() == 1 { "it" } else { "each" },
@@ -219,9 +206,9 @@ pub(super) fn needs_no_recovery(node: &Node) -> Error {
     ))
 }
 
-fn no_sound_member(example: &Node, advice: &str) -> Error {
+fn no_sound_member(example: &Node) -> Error {
     let why = example.defect().map_or("it has not received the cluster's data, or was removed", String::as_str);
-    refusal(format!("no endpoint has sound data to recover from; {}: {why}{advice}", example.endpoint))
+    refusal(format!("no endpoint has sound data to recover from; {}: {why}", example.endpoint))
 }
 
 fn refusal(problem: String) -> Error {
@@ -305,21 +292,18 @@ mod tests {
 
     #[test]
     fn a_stopped_member_is_sound_only_if_its_reason_says_so() {
-        let stopped = |reason, version: &str| {
+        let stopped = |reason| {
             let mut nodes = [voter(1, (1, 9)), empty(2), empty(3), empty(4), empty(5)];
             let message = "this member is ahead of its leader".to_owned();
             nodes[0].status.checks = vec![Check { name: "disk".to_owned(), ok: false, message, reason }];
-            nodes[0].status.identity.version = version.to_owned();
             problem(&nodes, &[])
         };
-        let own = env!("CARGO_PKG_VERSION");
         for sound in [CheckReason::AheadOfLeader, CheckReason::GivenUp, CheckReason::CopyOfRunningMember] {
-            assert_eq!(stopped(Some(sound), own), "");
+            assert_eq!(stopped(Some(sound)), "");
         }
         for defect in [Some(CheckReason::LostWrites), None] {
-            assert!(stopped(defect, own).ends_with("node-1:1: this member is ahead of its leader"));
+            assert!(stopped(defect).ends_with("node-1:1: this member is ahead of its leader"));
         }
-        assert!(stopped(None, "0.9.0").contains(&format!("restart it with Silhouette {own}")));
     }
 
     #[test]

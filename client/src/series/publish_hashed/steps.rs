@@ -105,7 +105,7 @@ struct Changes {
 impl Publisher {
     pub(super) async fn prepare(&self, list: List) -> Result<Upload, Error> {
         self.check_options(&list)?;
-        let Listing { rounds, limits, date, .. } = self.series.client.listing_before_start().await?;
+        let Listing { rounds, limits, date, .. } = self.series.client.listing().await?;
         date.map_or(Ok(()), |date| self.check_clock(date))?;
         let earlier = self.series.select(rounds);
         self.series.check_unmixed(&earlier, true)?;

@@ -1,6 +1,6 @@
 //! Compares the objects with snapshots. `INSTA_UPDATE=always` updates them; review the differences afterwards.
 //!
-//! The snapshots are what release 0.10 applies. If a pod template changes, every cluster restarts its pods when the operator
+//! The pod templates are those that release 0.10 applies. If one changes, every cluster restarts its pods when the operator
 //! is updated.
 
 use super::{FULL, MINIMAL, TLS, cluster, objects};

@@ -95,7 +95,7 @@ pub struct Round {
     pub id: String,
     /// Distinguishes the round from earlier ones with the same id.
     pub uid: RoundUid,
-    /// Its spec, with defaults filled in. Its [`Shape`](crate::Shape) has what the nodes have chosen.
+    /// Its spec, with the cluster's default retention filled in. Its [`Shape`](crate::Shape) has what the nodes have chosen.
     pub spec: RoundSpec,
     /// Its phase.
     pub phase: Phase,

@@ -395,7 +395,7 @@ def test_a_restart_succeeds_and_a_second_run_fails(client: Client) -> None:
 def test_values_may_be_long_only_if_their_length_is_left_out(client: Client) -> None:
     left_out = RoundSpec(workers=1, retention=600.0)
     stated = RoundSpec(workers=1, retention=600.0, max_value_bytes=64, expected_lookups=6)
-    assert left_out == stated
+    assert (left_out.max_value_bytes, left_out.expected_lookups) == (None, None)
     round = client.start_round("length-left-out", pickle.loads(pickle.dumps(left_out)))
     assert round.spec == left_out
     client.publish(round, "w0", {"k": b"v" * 1024})

@@ -104,6 +104,15 @@ def test_workers_get_exact_public_numbers_in_their_order(start: Start, pool: Thr
     assert [list(run.public.items()) for run in runs] == [[("w1", [1, 2]), ("w0", numbers[0])]] * 2
 
 
+def test_a_run_that_states_the_defaults_keeps_the_identity_that_release_0_10_saved(
+    start: Start, client: Client, name: str
+) -> None:
+    with start(options={"value_type": None, "max_value_bytes": 64, "expected_lookups": 6}) as run:
+        run.publish({})
+    note = json.loads(client.pairs(f"{name}/step-1-public", bytes)["w0"])
+    assert note["spec"] == {"workers": "['w0']", "max_pairs": "8", "retention": "691200"}
+
+
 def test_the_state_and_the_inputs_stay_in_a_private_file(start: Start, client: Client, name: str) -> None:
     Path("input").write_text("edges")
     with start(inputs=["input"], settings={"rate": np.float32(0.5)}, state=b"secret") as run:

@@ -118,7 +118,7 @@ async fn a_small_party_queries_a_majority_in_rounds_that_are_planned_for_it() ->
         };
         try_join_all(parts.iter().enumerate().map(work)).await?;
         let spec = client.get_round(format!("{name}/degrees")).await?.spec;
-        ensure!(spec.expected_lookups == 14 && (spec.max_pairs < Some(2_400)) == is_packed, "{spec:?}");
+        ensure!(spec.expected_lookups == Some(14) && (spec.max_pairs < Some(2_400)) == is_packed, "{spec:?}");
     }
     let mut queries = 0.0;
     for node in cluster.nodes() {

@@ -142,7 +142,13 @@ impl Opened {
 
     /// Checks that every round is as the release listed it in `rounds.json`.
     async fn has_the_listed_rounds(&self) -> Result<()> {
-        let found = self.cluster.control().json(&["round", "list"]).await?;
+        let mut found = self.cluster.control().json(&["round", "list"]).await?;
+        // The releases listed the default where the number was left out.
+        for round in found.as_array_mut().into_iter().flatten() {
+            if round["spec"]["expectedLookups"].is_null() {
+                round["spec"]["expectedLookups"] = RoundSpec::DEFAULT_EXPECTED_LOOKUPS.into();
+            }
+        }
         let expected: Vec<Value> = serde_json::from_slice(&fs::read(self.files.join("rounds.json"))?)?;
         assert_eq!(found.as_array().map(Vec::len), Some(expected.len()));
         for (index, round) in expected.iter().enumerate() {

@@ -85,10 +85,9 @@ impl RoundCache {
         }
     }
 
-    /// Remembers the expected lookups from the spec of a round that was started. 0 stands for the default.
-    pub(crate) fn note_started(&self, uid: RoundUid, expected_lookups: u32) {
-        let expected_lookups =
-            if expected_lookups == 0 { RoundSpec::DEFAULT_EXPECTED_LOOKUPS } else { expected_lookups };
+    /// Remembers the expected lookups from the spec of a round that was started. Nodes take 0 for the default.
+    pub(crate) fn note_started(&self, uid: RoundUid, expected_lookups: Option<u32>) {
+        let expected_lookups = expected_lookups.filter(|keys| *keys > 0).unwrap_or(RoundSpec::DEFAULT_EXPECTED_LOOKUPS);
         let mut started = self.started.lock();
         if started.iter().all(|(known, _)| *known != uid) {
             started.push_front((uid, expected_lookups));

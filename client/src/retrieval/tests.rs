@@ -230,14 +230,16 @@ async fn with_fewer_endpoints_the_listed_voters_decide() {
 #[tokio::test(start_paused = true)]
 async fn a_description_must_have_the_expected_lookups_that_the_round_was_started_with() {
     let simulation = Simulation::start();
-    for (started_with, claimed, accepted) in [(6, 6, true), (9, 6, false), (0, 6, true), (0, 1, false)] {
+    for (started_with, claimed, accepted) in
+        [(Some(6), 6, true), (Some(9), 6, false), (None, 6, true), (None, 1, false)]
+    {
         let mut round = HeldRound::new(1);
         round.shape.expected_lookups = claimed;
         let node = Node::start(&simulation, round);
         let client = client_of([&node]).build().expect("a client");
         client.cache.note_started(uid(1), started_with);
         let described = client.shape(uid(1)).await;
-        assert_eq!(described.is_ok(), accepted, "started with {started_with}: {described:?}");
+        assert_eq!(described.is_ok(), accepted, "started with {started_with:?}: {described:?}");
     }
 }
 

@@ -165,8 +165,8 @@ pub struct RoundSpec {
     /// Maximum number of pairs; a key that several workers publish counts once. With `None`, the cluster's limit
     /// applies, and the size of the encoding depends on the number of published pairs, rounded up.
     pub max_pairs: Option<u64>,
-    /// Length of values. It is up to 64 bytes by default, but that is no limit if [the nodes choose](Self::leaves_length_to_nodes).
-    pub value_length: ValueLength,
+    /// Length of values; `None` if it is left out, and [a default](Self::accepted_length) applies.
+    pub value_length: Option<ValueLength>,
     /// What happens if two workers publish the same key.
     pub on_conflict: OnConflict,
     /// Cluster time from the start to the deadline; `None` for no deadline.
@@ -175,8 +175,9 @@ pub struct RoundSpec {
     pub on_deadline: OnDeadline,
     /// Cluster time from Ready to Expired; `None` for the cluster's default, and [`Self::NEVER`] to keep the round.
     pub retention: Option<Duration>,
-    /// Approximate number of keys that a client looks up. Lookups are padded to the next multiple of it.
-    pub expected_lookups: u32,
+    /// Approximate number of keys that a client looks up. Lookups are padded to the next multiple of it. With `None`, that is
+    /// [`Self::DEFAULT_EXPECTED_LOOKUPS`], and the nodes choose the kind of hint.
+    pub expected_lookups: Option<u32>,
     /// Whether the masked encoding may be downloaded.
     pub downloads: Downloads,
     /// Result of looking up an absent key.
@@ -191,21 +192,6 @@ pub struct RoundSpec {
     pub plain: bool,
     /// Whether the round holds the buckets of a [hashed list](crate::Series::publish_hashed).
     pub hashed: bool,
-    stated: StatedOptions,
-}
-
-/// The options that a start sends even if they have their defaults, so that the nodes do not choose.
-#[derive(Debug, Clone, Copy, Eq)]
-struct StatedOptions {
-    value_length: bool,
-    expected_lookups: bool,
-}
-
-/// An option that is left out equals its default, as it does when nodes compare two starts of a round.
-impl PartialEq for StatedOptions {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
 }
 
 impl RoundSpec {
@@ -223,12 +209,12 @@ impl RoundSpec {
         Self {
             workers,
             max_pairs: None,
-            value_length: ValueLength::UpTo(Self::DEFAULT_VALUE_BYTES),
+            value_length: None,
             on_conflict: OnConflict::default(),
             deadline: None,
             on_deadline: OnDeadline::default(),
             retention: None,
-            expected_lookups: Self::DEFAULT_EXPECTED_LOOKUPS,
+            expected_lookups: None,
             downloads: Downloads::default(),
             absent_keys: AbsentKeys::default(),
             value_type: None,
@@ -236,7 +222,6 @@ impl RoundSpec {
             small_hint: false,
             plain: false,
             hashed: false,
-            stated: StatedOptions { value_length: false, expected_lookups: false },
         }
     }
 
@@ -271,14 +256,14 @@ impl RoundSpec {
     /// Allows values of up to this many bytes. The rows then have this length, and show nothing of the values.
     #[must_use]
     pub fn values_up_to(mut self, bytes: u32) -> Self {
-        (self.value_length, self.stated.value_length) = (ValueLength::UpTo(bytes), true);
+        self.value_length = Some(ValueLength::UpTo(bytes));
         self
     }
 
     /// Requires values of exactly this many bytes.
     #[must_use]
     pub fn values_of(mut self, bytes: u32) -> Self {
-        (self.value_length, self.stated.value_length) = (ValueLength::Exactly(bytes), true);
+        self.value_length = Some(ValueLength::Exactly(bytes));
         self
     }
 
@@ -314,7 +299,7 @@ impl RoundSpec {
     /// that is set too.
     #[must_use]
     pub fn expected_lookups(mut self, keys: u32) -> Self {
-        (self.expected_lookups, self.stated.expected_lookups) = (keys, true);
+        self.expected_lookups = Some(keys);
         self
     }
 
@@ -360,20 +345,15 @@ impl RoundSpec {
         self
     }
 
-    /// Whether the nodes fit the rows to the longest value, because neither a length nor `max_pairs` is set. Values may then have
-    /// up to [`Self::MAX_CHOSEN_VALUE_BYTES`]. Below cluster version 8, nodes choose nothing, which [`Round::spec`](crate::Round::spec)
-    /// shows.
-    pub fn leaves_length_to_nodes(&self) -> bool {
-        !self.states_value_length() && self.max_pairs.is_none()
+    /// Whether the nodes fit the rows to the longest value, because neither a length nor `max_pairs` is set.
+    pub const fn leaves_length_to_nodes(&self) -> bool {
+        self.value_length.is_none() && self.max_pairs.is_none()
     }
 
-    /// The fields are public, so a value other than the default may have been assigned directly.
-    fn states_value_length(&self) -> bool {
-        self.stated.value_length || self.value_length != ValueLength::UpTo(Self::DEFAULT_VALUE_BYTES)
-    }
-
-    fn states_expected_lookups(&self) -> bool {
-        self.stated.expected_lookups || self.expected_lookups != Self::DEFAULT_EXPECTED_LOOKUPS
+    /// The length that published values may have.
+    pub fn accepted_length(&self) -> ValueLength {
+        let most = if self.leaves_length_to_nodes() { Self::MAX_CHOSEN_VALUE_BYTES } else { Self::DEFAULT_VALUE_BYTES };
+        self.value_length.unwrap_or(ValueLength::UpTo(most))
     }
 
     pub(crate) fn to_wire(&self) -> v1::RoundSpec {
@@ -382,10 +362,10 @@ impl RoundSpec {
             Workers::Count(count) => Expected::WorkerCount(*count),
             Workers::Named(names) => Expected::Workers(v1::WorkerNames { names: names.clone() }),
         };
-        let value_length = match self.value_length {
+        let value_length = self.value_length.map(|length| match length {
             ValueLength::UpTo(bytes) => WireLength::MaxValueBytes(bytes),
             ValueLength::Exactly(bytes) => WireLength::FixedValueBytes(bytes),
-        };
+        });
         let on_conflict = match self.on_conflict {
             OnConflict::Reject => v1::OnConflict::Reject,
             OnConflict::First => v1::OnConflict::First,
@@ -406,12 +386,12 @@ impl RoundSpec {
         v1::RoundSpec {
             expected: Some(expected),
             max_pairs: self.max_pairs,
-            value_length: self.states_value_length().then_some(value_length),
+            value_length,
             on_conflict: on_conflict.into(),
             deadline_ms: self.deadline.map_or(0, milliseconds),
             on_deadline: on_deadline.into(),
             retention_ms: self.retention.map_or(0, milliseconds),
-            expected_lookups: if self.states_expected_lookups() { self.expected_lookups } else { 0 },
+            expected_lookups: self.expected_lookups.unwrap_or(0),
             downloads: downloads.into(),
             absent_keys: absent_keys.into(),
             value_type: value_type_to_wire(self.value_type).into(),
@@ -430,13 +410,10 @@ impl RoundSpec {
             Some(Expected::Workers(workers)) => Workers::Named(workers.names),
             None => return Err(Error::inconsistent("the round's spec", "it expects no workers")),
         };
-        let stated =
-            StatedOptions { value_length: spec.value_length.is_some(), expected_lookups: spec.expected_lookups > 0 };
-        let value_length = match spec.value_length {
-            Some(WireLength::MaxValueBytes(bytes)) => ValueLength::UpTo(bytes),
-            Some(WireLength::FixedValueBytes(bytes)) => ValueLength::Exactly(bytes),
-            None => ValueLength::UpTo(Self::DEFAULT_VALUE_BYTES),
-        };
+        let value_length = spec.value_length.map(|length| match length {
+            WireLength::MaxValueBytes(bytes) => ValueLength::UpTo(bytes),
+            WireLength::FixedValueBytes(bytes) => ValueLength::Exactly(bytes),
+        });
         let on_conflict = match v1::OnConflict::try_from(spec.on_conflict) {
             Ok(v1::OnConflict::First) => OnConflict::First,
             Ok(v1::OnConflict::Last) => OnConflict::Last,
@@ -454,11 +431,7 @@ impl RoundSpec {
             deadline: duration(spec.deadline_ms),
             on_deadline,
             retention: duration(spec.retention_ms),
-            expected_lookups: if stated.expected_lookups {
-                spec.expected_lookups
-            } else {
-                Self::DEFAULT_EXPECTED_LOOKUPS
-            },
+            expected_lookups: (spec.expected_lookups > 0).then_some(spec.expected_lookups),
             downloads: downloads_from_wire(spec.downloads),
             absent_keys: absent_keys_from_wire(spec.absent_keys),
             value_type: value_type_from_wire(spec.value_type),
@@ -466,7 +439,6 @@ impl RoundSpec {
             small_hint: spec.small_hint,
             plain: spec.plain,
             hashed: spec.hashed,
-            stated,
         })
     }
 }
@@ -553,9 +525,7 @@ mod tests {
         let left_out = RoundSpec::for_workers(1);
         let stated = left_out.clone().values_up_to(64).expected_lookups(6);
         assert_eq!((sent(&left_out), sent(&stated)), ((None, 0), (Some(MaxValueBytes(64)), 6)));
-        assert_eq!(left_out, stated);
-        let assigned = RoundSpec { value_length: ValueLength::UpTo(9), expected_lookups: 2, ..left_out };
-        assert_eq!(sent(&assigned), (Some(MaxValueBytes(9)), 2));
+        assert_ne!(left_out, stated);
     }
 
     #[test]
@@ -580,7 +550,7 @@ mod tests {
         {
             for value_type in types {
                 let spec = RoundSpec::for_workers(1).values_up_to(9).value_type(value_type);
-                assert_eq!((spec.value_type, spec.value_length), (Some(value_type), length));
+                assert_eq!((spec.value_type, spec.value_length), (Some(value_type), Some(length)));
                 assert_eq!(RoundSpec::from_wire(spec.to_wire()).expect("a spec"), spec);
             }
         }

@@ -61,7 +61,7 @@ pub(super) fn spec_within(
     limits: &Limits,
 ) -> Result<RoundSpec, Error> {
     let capacity = public_capacity(pairs, None).map_err(|error| Error::InvalidArgument(error.to_string()))?;
-    let (ValueLength::Exactly(longest_value) | ValueLength::UpTo(longest_value)) = spec.value_length;
+    let (ValueLength::Exactly(longest_value) | ValueLength::UpTo(longest_value)) = spec.accepted_length();
     let (key_bytes, bytes) = (longest_key.next_power_of_two(), charged_bytes);
     // What each limit must allow, and a value that leaves room for the list to grow.
     let needs = [

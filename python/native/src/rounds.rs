@@ -83,7 +83,7 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
         spec.max_key_bytes = object.getattr("max_key_bytes")?.extract()?;
         if let Some(bytes) = object.getattr("fixed_value_bytes")?.extract()? {
             spec = spec.values_of(bytes);
-        } else if let Some(bytes) = stated(&object, "max_value_bytes")? {
+        } else if let Some(bytes) = object.getattr("max_value_bytes")?.extract()? {
             spec = spec.values_up_to(bytes);
         }
         spec.on_conflict = choice(&object, "on_conflict", &CONFLICTS)?;
@@ -96,17 +96,9 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
         spec.retention = object.getattr("retention")?.extract::<Option<f64>>()?.map(retention).transpose()?;
         spec.small_hint = object.getattr("small_hint")?.extract()?;
         spec.plain = object.getattr("plain")?.extract()?;
-        if let Some(keys) = stated(&object, "expected_lookups")? {
-            spec = spec.expected_lookups(keys);
-        }
+        spec.expected_lookups = object.getattr("expected_lookups")?.extract()?;
         Ok(Self(spec))
     }
-}
-
-/// The value of an option, unless the user has left it out.
-fn stated(spec: &Bound<'_, PyAny>, name: &str) -> PyResult<Option<u32>> {
-    let (value, left_out) = (spec.getattr(name)?, spec.py().import("silhouette_client.rounds")?.getattr("_LeftOut")?);
-    if value.is_instance(&left_out)? { Ok(None) } else { value.extract().map(Some) }
 }
 
 const CONFLICTS: [(&str, OnConflict); 3] =
@@ -205,9 +197,9 @@ fn describe_spec<'py>(py: Python<'py>, spec: &RoundSpec) -> PyResult<Bound<'py, 
         Workers::Named(names) => fields.set_item("workers", PyTuple::new(py, names)?)?,
     }
     match spec.value_length {
-        _ if spec.leaves_length_to_nodes() => {}
-        ValueLength::UpTo(bytes) => fields.set_item("max_value_bytes", bytes)?,
-        ValueLength::Exactly(bytes) => fields.set_item("fixed_value_bytes", bytes)?,
+        None => {}
+        Some(ValueLength::UpTo(bytes)) => fields.set_item("max_value_bytes", bytes)?,
+        Some(ValueLength::Exactly(bytes)) => fields.set_item("fixed_value_bytes", bytes)?,
     }
     fields.set_item("max_pairs", spec.max_pairs)?;
     fields.set_item("max_key_bytes", spec.max_key_bytes)?;

@@ -9,13 +9,16 @@ import numpy as np
 from . import _values
 from ._native import encode_publication
 from ._values import Items, Key, StoredType
-from .rounds import RoundSpec, _LeftOut, row_type
+from .rounds import RoundSpec, row_type
 
 type StepPairs = Items[Hashable, Any] | Iterable[tuple[Key, Any]]
 """Keys, each with a value or a row of numbers."""
 
 DEFAULT_LIMIT_BYTES = 1024
 """The longest key, and the longest value in a round without bounds, under a cluster's default limits."""
+
+BOUNDED_VALUE_BYTES = 64
+"""The longest value in a round that has `max_pairs`, but no length."""
 
 
 def encode_checked(pairs: StepPairs, spec: RoundSpec) -> list[tuple[bytes, bytes]]:
@@ -48,7 +51,8 @@ def encode_checked(pairs: StepPairs, spec: RoundSpec) -> list[tuple[bytes, bytes
         if lengths - {spec.fixed_value_bytes}:
             raise ValueError(f"a value does not have the {spec.fixed_value_bytes} bytes that the spec requires")
     else:
-        is_open = spec.max_pairs is None and isinstance(spec.max_value_bytes, _LeftOut)
-        if max(lengths, default=0) > (longest := DEFAULT_LIMIT_BYTES if is_open else spec.max_value_bytes):
+        default = DEFAULT_LIMIT_BYTES if spec.max_pairs is None else BOUNDED_VALUE_BYTES
+        longest = default if spec.max_value_bytes is None else spec.max_value_bytes
+        if max(lengths, default=0) > longest:
             raise ValueError(f"a value has more than {longest} bytes; raise max_value_bytes in the spec")
     return encoded

@@ -12,16 +12,6 @@ from ._values import DTYPES, NUMBER_BYTES, KeyKind, TypeName, Value, stored_type
 Phase = Literal["open", "sealed", "ready", "failed", "expired", "unknown"]
 
 
-class _LeftOut(int):
-    """The default of an option that nodes may choose. It equals its number, but a start does not send it."""
-
-    __slots__ = ()
-
-
-_DEFAULT_VALUE_BYTES = _LeftOut(64)
-_DEFAULT_LOOKUPS = _LeftOut(6)
-
-
 @dataclass(frozen=True, kw_only=True, slots=True)
 class RoundSpec:
     """The options of a round, for `Client.start_round`. Every worker must pass the same options.
@@ -41,10 +31,10 @@ class RoundSpec:
     starts small and grows once, or fails if there is no room for that.
     """
 
-    max_value_bytes: int = _DEFAULT_VALUE_BYTES
+    max_value_bytes: int | None = None
     """Maximum length of a value. It fixes the length of the encoding's rows.
 
-    If both this and `max_pairs` are left out, values may have up to 1,024 bytes, and the nodes choose the rows.
+    If it is left out, values may have up to 1,024 bytes, and the nodes choose the rows. With `max_pairs`, it is 64.
     """
 
     fixed_value_bytes: int | None = None
@@ -65,10 +55,11 @@ class RoundSpec:
     The default is the cluster's setting, normally a day. With `math.inf`, the round never expires.
     """
 
-    expected_lookups: int = _DEFAULT_LOOKUPS
+    expected_lookups: int | None = None
     """How many keys a client looks up at a time. Lookups are padded to a multiple of this number.
 
-    If it is left out, the nodes choose a small hint for more than 16,384 pairs. With 6, `get` sends a single query.
+    If it is left out, it is 6, and the nodes choose a small hint for more than 16,384 pairs. With 6, `get` sends a
+    single query.
     """
 
     downloads: Literal["allowed", "forbidden"] = "allowed"
@@ -177,7 +168,7 @@ class Round:
     """Seconds since the round was started, by the cluster's clock."""
 
     spec: RoundSpec = field(repr=False)
-    """The options with which the round was started, with defaults filled in."""
+    """The options with which the round was started, with the cluster's default retention filled in."""
 
     hashed: HashedList | None = field(default=None, repr=False)
     """The description of the list, once the round has been published as a hashed list."""

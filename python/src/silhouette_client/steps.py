@@ -113,8 +113,9 @@ class Steps:
         notes = RoundSpec(workers=names, max_pairs=len(names), max_key_bytes=128, max_value_bytes=NOTE_BYTES)
         self._notes_spec = replace(notes, plain=True, deadline=spec.deadline, retention=self._spec.retention)
         # Without the defaults, so that a release with a further option can continue the run.
-        defaults = asdict(RoundSpec(workers=0))
-        options = {key: str(value) for key, value in asdict(self._spec).items() if str(value) != str(defaults[key])}
+        defaults = asdict(RoundSpec(workers=0, max_value_bytes=64, expected_lookups=6))
+        stated = {key: str(value) for key, value in asdict(self._spec).items() if value is not None}
+        options = {key: value for key, value in stated.items() if value != str(defaults[key])}
         self._agreed = {"settings": json.loads(_json(dict(settings or {}))), "spec": options}
         self._identity = self._agreed | {"inputs": _digests(inputs)}
         self.step, self.state, self.public = 0, _checked_state(state), {}

@@ -267,7 +267,7 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
         }
         .into(),
         retention_ms: spec.retention_ms,
-        expected_lookups: spec.expected_lookups,
+        expected_lookups: if spec.chooses_hint() { 0 } else { spec.expected_lookups },
         downloads: downloads(spec.downloads).into(),
         absent_keys: absent_keys(spec.rows(spec.values)).into(),
         value_type: value_type(spec.value_type).into(),

@@ -24,6 +24,10 @@ impl RoundSpec {
         self.choices.is_some_and(|choices| choices.length)
     }
 
+    pub(crate) fn chooses_hint(&self) -> bool {
+        self.choices.is_some_and(|choices| choices.hint)
+    }
+
     /// The lengths that published values may have.
     pub fn accepted_values(&self, limits: &Limits) -> ValueLayout {
         if self.chooses_length() {
@@ -41,7 +45,7 @@ impl RoundSpec {
 
     /// Whether the nodes choose a small hint for a table of this capacity.
     pub(super) fn chooses_small_hint(&self, capacity: u64) -> bool {
-        self.choices.is_some_and(|choices| choices.hint) && capacity > SMALL_CAPACITY
+        self.chooses_hint() && capacity > SMALL_CAPACITY
     }
 
     /// The values of a table whose length the nodes may have chosen.

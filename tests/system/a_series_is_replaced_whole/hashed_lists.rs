@@ -273,7 +273,7 @@ async fn a_round_that_waits_for_its_manifest_is_not_shown_as_serving() -> Result
     // What a publisher leaves behind if it is killed before its last step.
     let client = publisher.cluster.client()?;
     let spec = client.get_round("list/1").await?.spec;
-    let (ValueLength::Exactly(bytes) | ValueLength::UpTo(bytes)) = spec.value_length;
+    let (ValueLength::Exactly(bytes) | ValueLength::UpTo(bytes)) = spec.accepted_length();
     let unfinished = client.start_round("list/2", &spec).await?.uid;
     client.publish(unfinished, "publisher", [(vec![0], vec![0; bytes as usize])]).await?;
     client.wait(unfinished).await?;

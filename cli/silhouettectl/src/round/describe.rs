@@ -8,8 +8,8 @@ use silhouette_client::{Phase, Reason, Round, RoundSpec, Shape, Workers};
 
 use super::hashed_list::parts_with;
 use super::view::{
-    RoundDocument, absent_keys, accepted_length, downloads, encoding, name, on_conflict, on_deadline, plaintext,
-    value_length, value_type,
+    RoundDocument, absent_keys, downloads, encoding, name, on_conflict, on_deadline, plaintext, value_length,
+    value_type,
 };
 use crate::{
     failure::{Exit, Failure},
@@ -101,7 +101,7 @@ impl Description {
             fields.add_below("Keys", &format!("up to {bytes} bytes"));
         }
         let choice = if spec.leaves_length_to_nodes() { "; the nodes choose the length of rows" } else { "" };
-        fields.add_below("Values", &(value_length(accepted_length(spec)) + choice));
+        fields.add_below("Values", &(value_length(spec.accepted_length()) + choice));
         fields.add_below("Value type", &or_none(value_type(spec)));
         fields.add_below("On conflict", &on_conflict(spec.on_conflict));
         fields.add_below("Deadline", &or_none(deadline));
@@ -109,7 +109,7 @@ impl Description {
             if time == RoundSpec::NEVER { "never expires".to_owned() } else { format_duration(time).to_string() }
         };
         fields.add_below("Retention", &or_none(spec.retention.map(kept)));
-        fields.add_below("Expected lookups", &spec.expected_lookups);
+        fields.add_below("Expected lookups", &or_none(spec.expected_lookups));
         fields.add_below("Downloads", &downloads(spec.downloads));
         fields.add_below("Absent keys", &absent_keys(spec.absent_keys));
         if spec.small_hint {

@@ -6,7 +6,7 @@ use silhouette_client::{Client, Error, Phase, Reason, Round, ValueLength, Worker
 
 use super::{
     get::has_no_values,
-    view::{accepted_length, name, value_length},
+    view::{name, value_length},
 };
 use crate::{
     failure::{Exit, Failure},
@@ -111,7 +111,7 @@ impl Publish {
         let client = session.client()?;
         let round = client.get_round(self.id.as_str()).await?;
         let value_type = choose_type(self.value_type, round.spec.value_type)?;
-        let publication = file.publication(&content, value_type, has_no_values(round.spec.value_length))?;
+        let publication = file.publication(&content, value_type, has_no_values(round.spec.accepted_length()))?;
         drop(content);
         self.format.check_complete(&self.from, &publication)?;
         if let Some(doubt) = self.doubt(&round, value_type, &publication) {
@@ -153,7 +153,9 @@ impl Publish {
             ))
         } else if publication.may_be_cut_off {
             Some(format!("{from}: {CUT_OFF}"))
-        } else if publication.has_bare_keys && !publication.pairs.is_empty() && !has_no_values(round.spec.value_length)
+        } else if publication.has_bare_keys
+            && !publication.pairs.is_empty()
+            && !has_no_values(round.spec.accepted_length())
         {
             Some(format!("round {id} has values, but only keys are read; select both, with --column KEY,VALUE"))
         } else if value_type.is_number() && round.spec.value_type.is_none() && !publication.pairs.is_empty() {
@@ -244,7 +246,7 @@ fn incomplete(publication: &Publication, expected: usize) -> Option<String> {
 
 /// Why the round would refuse these pairs: the first value of a wrong length, or too many pairs.
 fn invalid_pairs(round: &Round, publication: &Publication) -> Option<String> {
-    let accepted = accepted_length(&round.spec);
+    let accepted = round.spec.accepted_length();
     let fits = |value: &[u8]| match accepted {
         ValueLength::UpTo(most) => value.len() <= most as usize,
         ValueLength::Exactly(length) => value.len() == length as usize,

@@ -133,6 +133,18 @@ pub(crate) fn retention(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// Whether nodes return a round that was `started` with one spec to a worker who asks for another.
+fn is_same_round(asked: &RoundSpec, started: &RoundSpec) -> bool {
+    let with_defaults = |spec: &RoundSpec| {
+        let mut spec = spec.clone();
+        spec.retention = spec.retention.or(started.retention);
+        spec.value_length.get_or_insert(ValueLength::UpTo(RoundSpec::DEFAULT_VALUE_BYTES));
+        spec.expected_lookups.get_or_insert(RoundSpec::DEFAULT_EXPECTED_LOOKUPS);
+        spec
+    };
+    with_defaults(asked) == with_defaults(started)
+}
+
 impl FromStr for ExpectedWorkers {
     type Err = String;
 
@@ -164,22 +176,19 @@ impl Start {
             Err(error) => return Err(error.into()),
         };
         if self.dry.dry_run {
-            return self.show_dry_run(session, spec, known.as_ref());
+            return self.show_dry_run(session, &spec, known.as_ref());
         }
         let round = client.start_round(self.id.clone(), &spec).await?;
         session.show_change(name(&round), "started", known.is_none(), RoundDocument::from(&round))
     }
 
     /// Shows what would be started, unless the id is taken. Only the cluster knows whether it has room for the round.
-    fn show_dry_run(&self, session: &Session, spec: RoundSpec, known: Option<&Round>) -> Result<Exit, Failure> {
+    fn show_dry_run(&self, session: &Session, spec: &RoundSpec, known: Option<&Round>) -> Result<Exit, Failure> {
         let Some(round) = known else {
-            let document = PlanDocument { round_id: self.id.clone(), spec: SpecDocument::from(&spec) };
+            let document = PlanDocument { round_id: self.id.clone(), spec: SpecDocument::from(spec) };
             return session.show_dry_run(format!("round/{}", self.id), "started", true, document);
         };
-        // If no retention was given, the cluster has filled in its default.
-        let mut asked = spec;
-        asked.retention = asked.retention.or(round.spec.retention);
-        if asked != round.spec {
+        if !is_same_round(spec, &round.spec) {
             let why =
                 format!("round {} already exists with a different spec; see silhouettectl round describe", round.id);
             return Err(Failure::WouldBeRefused(why));
@@ -210,6 +219,7 @@ impl Start {
         spec.max_key_bytes = self.max_key_bytes;
         spec.deadline = self.deadline;
         spec.retention = self.retention;
+        spec.expected_lookups = self.expected_lookups;
         spec.small_hint = self.small_hint;
         spec.plain = self.plain;
         if let Some(bytes) = self.max_value_bytes {
@@ -218,18 +228,15 @@ impl Start {
         if let Some(bytes) = self.fixed_value_bytes {
             spec = spec.values_of(bytes);
         }
-        if let Some(keys) = self.expected_lookups {
-            spec = spec.expected_lookups(keys);
-        }
         if let Some(value_type) = self.value_type {
             let length = spec.value_length;
             spec = spec.value_type(value_type);
-            if spec.value_length != length && self.max_value_bytes.or(self.fixed_value_bytes).is_some() {
+            if length.is_some() && spec.value_length != length {
                 let name = value_type.name();
                 return Err(Failure::Usage(format!("values of type {name} have exactly 8 bytes; omit their length")));
             }
         }
-        if self.absent_keys == AbsentKeys::Undefined && matches!(spec.value_length, ValueLength::UpTo(_)) {
+        if self.absent_keys == AbsentKeys::Undefined && matches!(spec.accepted_length(), ValueLength::UpTo(_)) {
             let sentence = "--absent-keys undefined requires --fixed-value-bytes, or a numeric --value-type";
             return Err(Failure::Usage(sentence.to_owned()));
         }
@@ -287,7 +294,7 @@ mod tests {
         assert_eq!(spec(full), expected);
         let kept = RoundSpec::for_workers(1).retention(RoundSpec::NEVER).small_hint();
         assert_eq!(spec("--workers 1 --retention never --small-hint"), kept);
-        assert_eq!(spec("--workers 1 --max-value-bytes 0").value_length, ValueLength::UpTo(0));
+        assert_eq!(spec("--workers 1 --max-value-bytes 0").value_length, Some(ValueLength::UpTo(0)));
         let rule = |rule: &str| spec(&format!("--workers 1 --on-conflict {rule}")).on_conflict;
         assert_eq!(rule("first"), silhouette_client::OnConflict::First);
         assert_eq!(rule("last"), silhouette_client::OnConflict::Last);

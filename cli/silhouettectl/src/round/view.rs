@@ -50,8 +50,8 @@ pub(crate) struct RoundDocument {
     is_part: bool,
 }
 
-/// A round's spec, as a document. Either `workerCount` or `workers` is null, and either `maxValueBytes` or
-/// `fixedValueBytes`. Both of those are null if the nodes choose the length.
+/// A round's spec, as a document. Either `workerCount` or `workers` is null. So is a length or a number of lookups that
+/// was left out.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct SpecDocument {
@@ -66,7 +66,7 @@ pub(crate) struct SpecDocument {
     deadline_ms: Option<u64>,
     on_deadline: &'static str,
     retention_ms: Option<u64>,
-    expected_lookups: u32,
+    expected_lookups: Option<u32>,
     downloads: &'static str,
     absent_keys: &'static str,
     value_type: Option<&'static str>,
@@ -138,9 +138,9 @@ impl From<&RoundSpec> for SpecDocument {
             Workers::Named(names) => (None, Some(names.clone())),
         };
         let (max_value_bytes, fixed_value_bytes) = match spec.value_length {
-            _ if spec.leaves_length_to_nodes() => (None, None),
-            ValueLength::UpTo(bytes) => (Some(bytes), None),
-            ValueLength::Exactly(bytes) => (None, Some(bytes)),
+            None => (None, None),
+            Some(ValueLength::UpTo(bytes)) => (Some(bytes), None),
+            Some(ValueLength::Exactly(bytes)) => (None, Some(bytes)),
         };
         Self {
             worker_count,
@@ -188,7 +188,7 @@ impl From<&Round> for RoundRow {
             workers_published: round.workers_published,
             workers_expected: round.workers_expected,
             capacity: round.capacity,
-            values: value_length(accepted_length(&round.spec)),
+            values: value_length(round.spec.accepted_length()),
             uid: round.uid.to_string(),
             reserved_bytes: round.reserved_bytes,
             age: round.age(),
@@ -218,11 +218,6 @@ impl RoundRow {
         let list = has_parts.then(|| or_none(self.list.as_ref()));
         table.row(cells, list.into_iter().chain(more), age(self.age));
     }
-}
-
-/// The length that published values may have.
-pub(super) fn accepted_length(spec: &RoundSpec) -> ValueLength {
-    if spec.leaves_length_to_nodes() { ValueLength::UpTo(RoundSpec::MAX_CHOSEN_VALUE_BYTES) } else { spec.value_length }
 }
 
 /// The length of values, such as `<=64B` or `8B`.
@@ -333,10 +328,10 @@ r2         Open    3/8       <none>     <=64B    00112233445566778899aabbccddeef
     }
 
     #[test]
-    fn a_length_that_the_nodes_choose_is_null_and_allows_longer_values() {
-        let shown = |spec: &RoundSpec| (SpecDocument::from(spec).max_value_bytes, value_length(accepted_length(spec)));
+    fn a_length_that_is_left_out_is_null_and_allows_longer_values_without_a_bound() {
+        let shown = |spec: &RoundSpec| (SpecDocument::from(spec).max_value_bytes, value_length(spec.accepted_length()));
         assert_eq!(shown(&RoundSpec::for_workers(2)), (None, "<=1024B".to_owned()));
-        assert_eq!(shown(&RoundSpec::for_workers(2).max_pairs(9)), (Some(64), "<=64B".to_owned()));
+        assert_eq!(shown(&RoundSpec::for_workers(2).max_pairs(9)), (None, "<=64B".to_owned()));
     }
 
     #[test]
@@ -352,7 +347,7 @@ r2         Open    3/8       <none>     <=64B    00112233445566778899aabbccddeef
             "deadlineMs": 600_000,
             "onDeadline": "fail",
             "retentionMs": null,
-            "expectedLookups": 6,
+            "expectedLookups": null,
             "downloads": "allowed",
             "absentKeys": "reported",
             "valueType": null,

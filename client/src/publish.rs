@@ -147,8 +147,7 @@ impl<'a> Publish<'a> {
 fn not_compared(worker: &str) -> Error {
     let problem = format!(
         "worker {worker} has already published, and the nodes have no receipt to compare these pairs with, so the round keeps the \
-         first ones; if this is a new run, give its rounds new names. Rounds have receipts if they start at cluster version 8 or \
-         later, to which `silhouettectl cluster upgrade` raises a cluster"
+         first ones; if this is a new run, give its rounds new names"
     );
     Error::precondition(Reason::PublicationUnchecked, problem)
 }

@@ -5,7 +5,7 @@
 //! commands and replicated fields need a later version, to which the cluster is raised once every member supports it.
 
 /// The latest cluster version that this release supports, and the version of the clusters that it creates.
-pub const LATEST_VERSION: u32 = 8;
+pub const LATEST_VERSION: u32 = 9;
 
 /// The lowest version at which a cluster accepts writes. The leader of an older cluster raises it to this version by itself.
-pub const MINIMUM_VERSION: u32 = 7;
+pub const MINIMUM_VERSION: u32 = 8;

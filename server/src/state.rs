@@ -63,7 +63,9 @@ pub use round::{
 use serde::{Deserialize, Serialize};
 pub use silhouette_proto::LATEST_VERSION;
 pub use snapshot::Snapshot;
-pub use spec::{AbsentKeys, Choices, Downloads, ExpectedWorkers, OnConflict, OnDeadline, RoundSpec, ValueType};
+pub use spec::{
+    AbsentKeys, Choices, Downloads, ExpectedWorkers, Omissions, OnConflict, OnDeadline, RoundSpec, ValueType,
+};
 use tombstone::Tombstones;
 
 use crate::ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid};

@@ -1,5 +1,7 @@
 //! The last release and the current one each open what the other stored, and work side by side in one cluster.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Agreement, Client, Mode, RoundSpec, RoundUid};
 use silhouette_harness::{
@@ -14,6 +16,7 @@ use silhouette_harness::{
     traffic::Traffic,
     waiting::eventually,
 };
+use silhouette_proto::{LATEST_VERSION, MINIMUM_VERSION, v1};
 use silhouette_tests::system::{load::Load, states::States};
 
 use super::command_load::CommandLoad;
@@ -100,13 +103,25 @@ async fn restart_as(cluster: &mut Cluster, index: usize, version: Version) -> Re
     cluster.settled().await
 }
 
+const UPGRADE_DELAY: Duration = Duration::from_secs(1);
+
+/// Checks that a current leader keeps the cluster's version while this node runs the release, although the delay has passed.
+async fn holds_up_the_raise(cluster: &Cluster, released: usize) -> Result<()> {
+    eventually("a current node leads", async || make_leader(cluster, (released + 1) % 3).await).await?;
+    let client = cluster.client()?;
+    let spec = RoundSpec::for_workers(1).deadline(3 * UPGRADE_DELAY);
+    let timer = client.start_round("outlasts-the-delay", &spec).await?.uid;
+    cluster.node(released).wire()?.reaches(&timer.to_string(), v1::Phase::Failed).await?;
+    cluster.reaches_version(MINIMUM_VERSION).await
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_are_updated_and_back_and_updated_again_without_a_failed_call_or_a_lost_write() -> Result<()> {
+async fn nodes_are_updated_and_back_and_then_raise_their_version_without_a_failed_call_or_a_lost_write() -> Result<()> {
     const STAGES: [Version; 3] = [Version::Current, Version::Released, Version::Current];
     const LAST_RESTART: usize = 3 * STAGES.len() - 1;
     // The released command line deletes none of its rounds.
     let configuration = Configuration::short_times().number("rounds.max_rounds", 10_000);
-    let mut cluster = Cluster::running(Version::Released, 3, configuration).await?;
+    let mut cluster = Cluster::running(Version::Released, 3, configuration.clone()).await?;
     let client = cluster.client()?;
     let (uid, pairs) = published(&cluster, "read", &RoundSpec::for_workers(1), 4).await?;
     let open = OpenRound::start(&client, "open-throughout", LAST_RESTART + 2).await?;
@@ -117,6 +132,13 @@ async fn nodes_are_updated_and_back_and_updated_again_without_a_failed_call_or_a
     load.advances().await?;
     let restarts = STAGES.into_iter().flat_map(|to| (0..3).map(move |index| (to, index)));
     for (worker, (to, index)) in restarts.enumerate() {
+        // The default delay keeps the way back open, and the last stage shortens it.
+        if worker / 3 == STAGES.len() - 1 {
+            cluster.node(index).configure(&configuration.clone().time("upgrade.delay", UPGRADE_DELAY))?;
+        }
+        if worker == LAST_RESTART {
+            holds_up_the_raise(&cluster, index).await?;
+        }
         restart_as(&mut cluster, index, to).await?;
         load.advances().await.with_context(|| format!("node {index} has become {to:?}"))?;
         open.publish(&client, worker).await?;
@@ -130,7 +152,11 @@ async fn nodes_are_updated_and_back_and_updated_again_without_a_failed_call_or_a
             .await
             .with_context(|| format!("node {index} as {to:?}"))?;
     }
+    cluster.reaches_version(LATEST_VERSION).await?;
+    // The released command line and mirror go on with marked rounds.
+    load.advances().await.context("after the raise")?;
     open.publish(&client, LAST_RESTART + 1).await?;
+    cluster.control().of_version(Version::Released).run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
     load.end().await.context("a call failed during the update")?;
     client.wait(open.uid).await?;
     cluster.settled().await?;
@@ -146,6 +172,12 @@ async fn nodes_are_updated_and_back_and_updated_again_without_a_failed_call_or_a
     ensure!(other.reason() == "PUBLICATION_DIFFERS", "{other}");
     states.are_equal(&cluster).await?;
     drop(commands);
+    // The release would misread marked rounds, so it must no longer open the data.
+    let node = cluster.node_mut(0);
+    node.stop().await?;
+    node.change_version(Version::Released);
+    let (status, printed) = node.run_until_exit().await?;
+    ensure!(!status.success() && printed.contains(&format!("version {LATEST_VERSION}")), "{status}: {printed}");
     cluster.passed();
     Ok(())
 }

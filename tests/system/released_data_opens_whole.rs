@@ -115,17 +115,12 @@ impl Opened {
 
     /// Starts the nodes that do not run, and waits until the cluster has raised its version and every node has converted its files.
     pub(crate) async fn start(&mut self) -> Result<()> {
-        self.start_at(MINIMUM_VERSION).await
-    }
-
-    /// The same for a cluster that is to have this version.
-    async fn start_at(&mut self, version: u32) -> Result<()> {
         for index in 0..3 {
             if !self.cluster.node(index).is_up() {
                 self.cluster.node_mut(index).start().await?;
             }
         }
-        self.cluster.reaches_version(version).await?;
+        self.cluster.reaches_version(MINIMUM_VERSION).await?;
         self.cluster.settled().await?;
         for node in self.cluster.nodes() {
             converted(node.data()).await?;

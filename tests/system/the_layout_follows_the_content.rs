@@ -144,7 +144,8 @@ async fn a_large_round_has_fitted_rows_and_a_small_hint_unless_its_start_says_ot
 #[tokio::test(flavor = "multi_thread")]
 async fn a_round_that_reuses_the_spec_of_another_gets_the_same_layout() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
-    for spec in [RoundSpec::for_workers(1), RoundSpec::for_workers(1).expected_lookups(6)] {
+    let default = RoundSpec::for_workers(1);
+    for spec in [default.clone(), default.clone().max_pairs(20_000), default.expected_lookups(6)] {
         let first = ready(&cluster, &spec, MANY, 1).await?;
         let reported = cluster.client()?.get_round(first).await?.spec;
         assert_eq!((reported.value_length, reported.expected_lookups), (None, spec.expected_lookups));

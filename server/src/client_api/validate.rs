@@ -18,8 +18,8 @@ use crate::{
     error::{ApiError, RoundName},
     ids::{Digest, RoundId, RoundUid, UploadId, WorkerName},
     state::{
-        AbsentKeys, Choices, Downloads, ExpectedWorkers, FieldViolation, Limits, OnConflict, OnDeadline, RoundSpec,
-        State, ValueType,
+        AbsentKeys, Choices, Downloads, ExpectedWorkers, FieldViolation, Limits, Omissions, OnConflict, OnDeadline,
+        RoundSpec, State, ValueType,
     },
     telemetry::record_round,
 };
@@ -80,7 +80,7 @@ impl StartRequest {
     /// Reads the request for a round that is to be started now.
     pub(crate) fn for_new_round(request: &v1::StartRoundRequest, state: &State) -> Result<Self, ApiError> {
         let mut start = Self::read(request, state.limits())?;
-        start.spec.choices.take_if(|_| !state.marks_rounds());
+        start.spec.omissions.take_if(|_| !state.marks_rounds());
         Ok(start)
     }
 
@@ -262,9 +262,11 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
     if given.expected_lookups > 0 {
         spec.expected_lookups = given.expected_lookups;
     }
+    let omissions = Omissions { length: given.value_length.is_none(), lookups: given.expected_lookups == 0 };
     // A bound on the pairs promises a table that shows nothing of them, and the parts of a list must all have one layout.
-    let length = given.value_length.is_none() && given.max_pairs.is_none() && !given.hashed;
-    spec.choices = Some(Choices { length, hint: given.expected_lookups == 0 && !given.plain && !given.hashed });
+    let length = omissions.length && given.max_pairs.is_none() && !given.hashed;
+    spec.choices = Some(Choices { length, hint: omissions.lookups && !given.plain && !given.hashed });
+    spec.omissions = Some(omissions);
     fields.violations.extend(spec.violations(limits));
     (!bad).then_some(spec)
 }

@@ -250,7 +250,7 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
         max_pairs: spec.max_pairs,
         max_key_bytes: spec.max_key_bytes.unwrap_or(0),
         value_length: match spec.values {
-            _ if spec.chooses_length() => None,
+            _ if spec.left_out().length => None,
             ValueLayout::Variable { max_bytes } => Some(round_spec::ValueLength::MaxValueBytes(max_bytes)),
             ValueLayout::Fixed { bytes } => Some(round_spec::ValueLength::FixedValueBytes(bytes)),
         },
@@ -267,7 +267,7 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
         }
         .into(),
         retention_ms: spec.retention_ms,
-        expected_lookups: if spec.chooses_hint() { 0 } else { spec.expected_lookups },
+        expected_lookups: if spec.left_out().lookups { 0 } else { spec.expected_lookups },
         downloads: downloads(spec.downloads).into(),
         absent_keys: absent_keys(spec.rows(spec.values)).into(),
         value_type: value_type(spec.value_type).into(),

@@ -14,8 +14,8 @@ pub(super) const FIRST_VERSION: u32 = 1;
 /// From this version on, members report an encoding before they have stored it.
 const EARLY_REPORTS_VERSION: u32 = 5;
 
-/// From this version on, a leader [marks](super::RoundSpec::choices) new rounds.
-const MARKS_VERSION: u32 = 8;
+/// From this version on, a leader [marks](super::RoundSpec::omissions) new rounds.
+const MARKS_VERSION: u32 = 9;
 
 pub(super) const fn first_version() -> u32 {
     FIRST_VERSION

@@ -157,13 +157,26 @@ pub struct RoundSpec {
     /// The part of the same list whose public seed the round takes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed_of: Option<RoundUid>,
-    /// The leader's mark on a round that keeps receipts, may start small, and leaves these choices to the nodes. Rounds that were
-    /// started before the cluster's version allowed that have none.
+    /// What the nodes choose. Only a round that was started below cluster version 8 has `None`: it keeps no receipts, and does not
+    /// start small.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub choices: Option<Choices>,
     /// If it starts small, and its starter has a share: the grants within one of which it must grow.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub starter_grants: Vec<Grant>,
+    /// The leader's mark on a round that starts at cluster version 9 or later. Every rule of that version follows this mark. A
+    /// member of 0.10 would ignore the field and diverge, so it is never logged before the raise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub omissions: Option<Omissions>,
+}
+
+/// The options that a request has left out, whether or not the nodes [choose](Choices) them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Omissions {
+    /// The length of values.
+    pub length: bool,
+    /// The expected lookups.
+    pub lookups: bool,
 }
 
 /// What the nodes choose for a round, because its request has left it out.
@@ -213,6 +226,7 @@ impl RoundSpec {
             seed_of: None,
             choices: None,
             starter_grants: Vec::new(),
+            omissions: None,
         }
     }
 
@@ -227,6 +241,11 @@ impl RoundSpec {
     /// Whether the round keeps the content digests of its publications once their pairs are destroyed.
     pub const fn keeps_receipts(&self) -> bool {
         self.choices.is_some()
+    }
+
+    /// What the round's start has left out. An unmarked round shows that only through what the nodes choose.
+    pub fn left_out(&self) -> Omissions {
+        self.omissions.unwrap_or_else(|| Omissions { length: self.chooses_length(), lookups: self.chooses_hint() })
     }
 
     /// The fields in which two specs differ, by their names in the protocol.
@@ -252,6 +271,7 @@ impl RoundSpec {
             // An option that is left out equals its default, and the first start decides whether the nodes choose it.
             choices: _,
             starter_grants: _,
+            omissions: _,
         } = self;
         let workers_field = match (expected, &other.expected) {
             (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",

@@ -13,7 +13,7 @@ use silhouette_server::{
     ids::MemberId,
     state::{
         ApplyResult, Choices, Command, Due, EncodingOutcome, ExpectedPhase, LATEST_VERSION, MemberAction, MemberRecord,
-        OnDeadline, PhaseName, Rejection, RestoreError, RoundSpec, State,
+        Omissions, OnDeadline, PhaseName, Rejection, RestoreError, RoundSpec, State,
     },
 };
 
@@ -67,6 +67,9 @@ fn next(machine: &Machine, random: &mut Rng) -> Vec<Command> {
             let choices = random.bool().then(|| Choices { length: values.max_bytes() == 64, hint: true });
             let spec = RoundSpec {
                 choices,
+                omissions: choices
+                    .filter(|_| n.is_multiple_of(2))
+                    .map(|choices| Omissions { length: choices.length, lookups: true }),
                 deadline_ms,
                 on_deadline,
                 values,

@@ -6,12 +6,11 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use silhouette_client::Phase;
 use silhouette_harness::{configuration::Configuration, needs, rounds::Pairs};
-use silhouette_proto::v1::CheckReason;
+use silhouette_proto::{LATEST_VERSION, v1::CheckReason};
 
 use super::{Opened, UNPACKER, text_pairs};
 
 const ARCHIVE: &str = "format-10.tar.xz";
-const CLUSTER_VERSION: u32 = 8;
 
 /// The pairs of each worker of each round, from `values.json`.
 fn publications(opened: &Opened) -> Result<BTreeMap<String, BTreeMap<String, Pairs>>> {
@@ -34,8 +33,9 @@ fn publications(opened: &Opened) -> Result<BTreeMap<String, BTreeMap<String, Pai
 #[tokio::test(flavor = "multi_thread")]
 async fn rounds_keep_their_layouts_and_receipts_and_open_ones_continue() -> Result<()> {
     needs!(UNPACKER);
-    let mut opened = Opened::unpack(ARCHIVE, Configuration::short_times()).await?;
-    opened.start_at(CLUSTER_VERSION).await?;
+    let opened = Opened::from_archive(ARCHIVE).await?;
+    opened.cluster.control().run(&["cluster", "upgrade", "--yes"]).await?.succeeded()?;
+    opened.cluster.reaches_version(LATEST_VERSION).await?;
     // This includes the digests of the two rounds whose files no node had stored.
     opened.has_the_listed_rounds().await?;
     opened.has_retired(&["ended/filler-1", "ended/filler-2"]).await?;

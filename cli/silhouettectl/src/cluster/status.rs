@@ -464,7 +464,7 @@ mod tests {
             state: "voter".to_owned(),
             addresses: AddressesDocument::default(),
             replaces: None,
-            encoding_version: 7,
+            encoding_version: 8,
             memory_budget_bytes: 1 << 30,
         };
         ConfigurationDocument {
@@ -475,7 +475,7 @@ mod tests {
             joint: false,
             initial_members: 1,
             formed: true,
-            version: 7,
+            version: 8,
             upgrade: None,
             members: vec![voter(1), voter(2)],
         }
@@ -511,10 +511,10 @@ ENDPOINT         MEMBER   VERSION   DISK      ROLE     TERM     INDEX    APPLIED
     #[test]
     fn the_way_back_is_mentioned_while_the_leader_waits_to_raise_the_version() {
         let note = |waits_for| {
-            let upgrade = Some(crate::cluster::members::UpgradeDocument { version: 8, waits_for });
+            let upgrade = Some(crate::cluster::members::UpgradeDocument { version: 9, waits_for });
             findings::way_back(&ConfigurationDocument { upgrade, ..two_voters() })
         };
-        assert!(note(vec![]).is_some_and(|note| note.contains("can still go back") && note.contains("raises it to 8")));
+        assert!(note(vec![]).is_some_and(|note| note.contains("can still go back") && note.contains("raises it to 9")));
         assert_eq!((note(vec![2]), findings::way_back(&two_voters())), (None, None));
     }
 

@@ -5,9 +5,11 @@ use silhouette_proto::v1::{self, round_spec};
 
 use super::*;
 use crate::{
+    client_api::scenario::founder,
     error::{Reason, RoundName},
     state::{
-        AbsentKeys, Choices, Downloads, ExpectedWorkers, LATEST_VERSION, Limits, OnDeadline, RoundSpec, ValueType,
+        AbsentKeys, Choices, Downloads, ExpectedWorkers, LATEST_VERSION, Limits, MemberRecord, OnDeadline, RoundSpec,
+        ValueType,
     },
 };
 
@@ -31,7 +33,25 @@ fn a_spec_needs_only_its_workers() {
     let limits = Limits::default();
     let started = start("r1", of_workers(3)).expect("all else has defaults");
     let choices = Some(Choices { length: true, hint: true });
-    assert_eq!(started.spec, RoundSpec { choices, ..RoundSpec::new(ExpectedWorkers::Count(3), &limits) });
+    let omissions = Some(Omissions { length: true, lookups: true });
+    assert_eq!(started.spec, RoundSpec { choices, omissions, ..RoundSpec::new(ExpectedWorkers::Count(3), &limits) });
+}
+
+/// A cluster of this version.
+fn at_version(encoding_version: u32) -> State {
+    let founder = MemberRecord { encoding_version, ..founder() };
+    State::bootstrap("c".parse().expect("a cluster id"), 1, founder, Limits::default())
+}
+
+#[test]
+fn a_round_is_marked_only_from_version_9_on() {
+    let request = v1::StartRoundRequest { round_id: "r".to_owned(), spec: Some(of_workers(1)), ..Default::default() };
+    for (version, is_marked) in [(8, false), (9, true)] {
+        let spec = StartRequest::for_new_round(&request, &at_version(version)).expect("it is valid").spec;
+        let logged = rmp_serde::to_vec_named(&spec).expect("it serialises");
+        assert_eq!(String::from_utf8_lossy(&logged).contains("omissions"), is_marked, "version {version}");
+        assert_eq!(spec.left_out(), Omissions { length: true, lookups: true }, "version {version}");
+    }
 }
 
 #[test]

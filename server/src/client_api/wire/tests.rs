@@ -9,7 +9,7 @@ use crate::{
         validate::StartRequest,
     },
     ids::{ClusterId, InstanceId, MemberId, Term, UploadId},
-    state::{Choices, Command, ExpectedWorkers, Limits, MemberRecord, MemberState, OnConflict, RoundSpec},
+    state::{Choices, Command, ExpectedWorkers, Limits, MemberRecord, MemberState, Omissions, OnConflict, RoundSpec},
     storage::Identity,
 };
 
@@ -33,7 +33,10 @@ fn a_spec_reads_back_as_it_was_given() {
             v1::StartRoundRequest { round_id: "r".to_owned(), spec: Some(spec(&given)), ..Default::default() };
         let read = StartRequest::read(&request, &limits).expect("it is valid").spec;
         // A written spec states everything, so it leaves the nodes no choice.
-        assert_eq!(read, RoundSpec { choices: Some(Choices::default()), ..given });
+        assert_eq!(
+            read,
+            RoundSpec { choices: Some(Choices::default()), omissions: Some(Omissions::default()), ..given }
+        );
     }
 }
 

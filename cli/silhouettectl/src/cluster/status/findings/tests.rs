@@ -114,7 +114,7 @@ fn configuration() -> ConfigurationDocument {
         state: "voter".to_owned(),
         addresses: addresses(member_id),
         replaces: None,
-        encoding_version: 7,
+        encoding_version: 8,
         memory_budget_bytes: 1 << 30,
     };
     ConfigurationDocument {
@@ -125,7 +125,7 @@ fn configuration() -> ConfigurationDocument {
         joint: false,
         initial_members: 3,
         formed: true,
-        version: 7,
+        version: 8,
         upgrade: None,
         members: (1..=3).map(member).collect(),
     }
@@ -505,12 +505,12 @@ fn problems_of_the_configuration_are_reported() {
 fn a_later_version_is_reported_with_the_members_that_it_waits_for() {
     let nodes = |second: &str| [node(1), with(2, |answer| second.clone_into(&mut answer.version)), node(3)];
     let known = |waits_for| ConfigurationDocument {
-        upgrade: Some(UpgradeDocument { version: 8, waits_for }),
+        upgrade: Some(UpgradeDocument { version: 9, waits_for }),
         ..configuration()
     };
     let waiting = only(findings(&nodes("1.1.0"), Some(&known(vec![1, 3]))));
     assert_eq!(waiting.advice, "finish the update, one node at a time; members 1, 3 still need it");
-    // Both know version 8, and the later program is not everywhere yet.
+    // Both know version 9, and the later program is not everywhere yet.
     let updating = only(findings(&nodes("1.2.0"), Some(&known(vec![]))));
     assert_eq!(updating.advice, "finish the update, one node at a time");
     assert_eq!(findings(&nodes("1.0.0"), Some(&known(vec![]))), [], "the leader raises it by itself");
@@ -526,14 +526,14 @@ fn members_that_keep_the_cluster_below_the_minimum_version_are_named() {
     };
     let pending = found(6, &[2, 3], "0.9.0");
     assert_eq!((pending.severity, pending.object.as_str()), (Severity::Error, "cluster/c1"));
-    assert_eq!(pending.seen, "it has version 6, and cannot be raised to 7 because of members 2, 3");
+    assert_eq!(pending.seen, "it has version 6, and cannot be raised to 8 because of members 2, 3");
     assert!(pending.matters.starts_with("writes wait"), "{pending:?}");
     assert!(["start", "update", "replace"].iter().all(|remedy| pending.advice.contains(remedy)), "{pending:?}");
     assert!(found(6, &[3], "1.0.0").seen.ends_with("because of member 3"));
 
     let unhindered = found(6, &[], "1.0.0");
     assert!(!unhindered.is_error() && unhindered.advice.contains("by itself"), "{unhindered:?}");
-    assert!(!found(7, &[3], "0.9.0").is_error(), "writes do not wait at the minimum version");
+    assert!(!found(8, &[3], "0.10.0").is_error(), "writes do not wait at the minimum version");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use std::{
 
 pub use builder::ClientBuilder;
 use silhouette_proto::{
-    MINIMUM_VERSION,
+    MARKS_VERSION, MINIMUM_VERSION,
     v1::{
         DeleteRoundRequest, GetRoundRequest, ListRoundsRequest, SealRoundRequest, StartRoundRequest,
         StartRoundResponse, get_round_request,
@@ -184,7 +184,8 @@ impl Client {
     /// `ROUND_ID_RETIRED` if the id was in use within the last 24 hours, and `MEMORY_BUDGET_EXCEEDED`,
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. If other rounds are
     /// about to make room, the call waits in line instead. That counts as progress, so the client's timeout does not end it.
-    /// [`Error::Precondition`] with `UNIMPLEMENTED` if the nodes are too old, and must be updated first.
+    /// [`Error::Precondition`] with `UNIMPLEMENTED` if the nodes are too old, and must be updated first. [`Error::Refused`] with
+    /// `VERSION_UNSUPPORTED` if the spec has a row type, and the cluster has yet to raise its version to 9.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
         self.start_part(id.into(), spec, PartOptions::default()).await
     }
@@ -213,10 +214,11 @@ impl Client {
 
     /// Reads a round that was started, unless its nodes are so old that they silently drop the options that they do not know.
     pub(crate) fn started(&self, response: StartRoundResponse, spec: &RoundSpec) -> Result<Round, Error> {
-        if let Some(round) = response.round.as_ref().filter(|round| round.cluster_version < MINIMUM_VERSION) {
+        let needed = if spec.row_type.is_some() { MARKS_VERSION } else { MINIMUM_VERSION };
+        if let Some(round) = response.round.as_ref().filter(|round| round.cluster_version < needed) {
             let problem = format!(
-                "the cluster is below version {MINIMUM_VERSION} and its nodes run an earlier release, so round {} may lack \
-                 options and is not used; update all nodes to Silhouette {}, which raises the version by itself",
+                "the cluster is below version {needed}, so round {} may lack options and is not used; update all nodes to \
+                 Silhouette {}, and run `silhouettectl cluster upgrade`",
                 round.round_id,
                 env!("CARGO_PKG_VERSION")
             );

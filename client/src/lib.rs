@@ -123,5 +123,6 @@ pub use series::{
 };
 pub use settings::Agreement;
 pub use silhouette_proto::Reason;
+pub use silhouette_proto::{ElementType, RowType, RowTypeError};
 pub use wait::Wait;
 pub use watch::{Revision, RoundChange, Watch};

@@ -41,7 +41,7 @@ use silhouette_proto::v1;
 pub(crate) use source::Source;
 pub(crate) use transfer::{compute, compute_here_if};
 
-use crate::{Client, Downloads, Error, Progress, RoundUid, ValueType};
+use crate::{Client, Downloads, Error, Progress, RoundUid, RowType, ValueType};
 
 /// A round's description exactly as a node sends it, for a manifest.
 pub(crate) async fn describe_for_manifest(client: &Client, round: RoundUid) -> Result<v1::Shape, Error> {
@@ -104,13 +104,14 @@ pub(crate) struct Cost {
 pub struct Answers {
     values: Vec<Option<Vec<u8>>>,
     value_type: Option<ValueType>,
+    row_type: Option<RowType>,
     method: Method,
     traffic: Traffic,
 }
 
 impl Answers {
     pub(crate) const fn new(values: Vec<Option<Vec<u8>>>, value_type: Option<ValueType>, cost: Cost) -> Self {
-        Self { values, value_type, method: cost.method, traffic: cost.traffic }
+        Self { values, value_type, row_type: None, method: cost.method, traffic: cost.traffic }
     }
 
     /// A value for each key, in the order of the keys; `None` where the key was not published.
@@ -127,6 +128,11 @@ impl Answers {
     /// asked; [`Client::shape`](crate::Client::shape) always asks.
     pub const fn value_type(&self) -> Option<ValueType> {
         self.value_type
+    }
+
+    /// Type of the rows of numbers, if the round records one and a node was asked.
+    pub const fn row_type(&self) -> Option<RowType> {
+        self.row_type
     }
 
     /// How the values were read.

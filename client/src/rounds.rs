@@ -9,7 +9,7 @@ use bytes::Bytes;
 use silhouette_lists::Manifest;
 use silhouette_proto::v1;
 pub use spec::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundSpec, ValueLength, ValueType, Workers};
-pub(crate) use spec::{downloads_from_wire, value_type_from_wire, value_type_to_wire};
+pub(crate) use spec::{downloads_from_wire, row_type_from_wire, value_type_from_wire, value_type_to_wire};
 
 use crate::{Digest, Error, HashedList, MemberId, RoundUid};
 

@@ -210,7 +210,7 @@ reasons! {
         ChangeUnsafe = "CHANGE_UNSAFE", FailedPrecondition;
         /// The leader heard from the member to be replaced less than `replaced_silent_ms` ago.
         MemberActive = "MEMBER_ACTIVE", FailedPrecondition;
-        /// A member's version of silhouette does not support this cluster version.
+        /// A member's release does not support this cluster version, or the request needs it and the cluster is below it.
         VersionUnsupported = "VERSION_UNSUPPORTED", FailedPrecondition;
         /// The leader must ask this member first, but cannot reach it.
         MemberUnreachable = "MEMBER_UNREACHABLE", FailedPrecondition;

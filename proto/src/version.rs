@@ -9,3 +9,6 @@ pub const LATEST_VERSION: u32 = 9;
 
 /// The lowest version at which a cluster accepts writes. The leader of an older cluster raises it to this version by itself.
 pub const MINIMUM_VERSION: u32 = 8;
+
+/// From this version on, a leader marks new rounds, and they can record a [`RowType`](crate::RowType).
+pub const MARKS_VERSION: u32 = 9;

@@ -220,8 +220,8 @@ def test_rows_of_numbers_go_in_and_out(client: Client) -> None:
     found = client.get_array(client.wait(round), [["x", "y"], ["z", 7]])
     assert (found.dtype, found.shape, found[0, 0].tobytes()) == (np.float32, (2, 2, 3), rows[0].tobytes())
     assert found.reshape(4, 3)[1:].tolist() == [[None] * 3, [4, 5, 6], [7, 8, 9]]
-    assert client.get_array("rows", ["z"], row).tolist() == [[4, 5, 6]]
-    for name, dtype in [("rows", None), ("rows", np.dtype((np.float64, 3))), (round, np.dtype((np.int32, 3)))]:
+    assert [client.get_array("rows", ["z"], dtype).tolist() for dtype in (row, None)] == [[[4, 5, 6]]] * 2
+    for name, dtype in [("rows", np.dtype((np.float64, 3))), (round, np.dtype((np.int32, 3)))]:
         with pytest.raises((TypeError, ValueError), match="rows"):
             client.get_array(name, ["z"], dtype)
 

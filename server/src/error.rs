@@ -11,6 +11,7 @@ mod status;
 use std::time::Duration;
 
 pub use reason::NodeLimit;
+use silhouette_proto::MARKS_VERSION;
 pub use silhouette_proto::{ERROR_DOMAIN as DOMAIN, Reason};
 pub(crate) use status::{PUSHBACK, REVOKED};
 
@@ -369,6 +370,12 @@ pub enum ApiError {
         /// Index of the last applied change.
         index: LogIndex,
     },
+    /// The cluster's version does not allow a round to record the type of its rows.
+    #[error(
+        "rows of numbers need cluster version {MARKS_VERSION}, to which the leader raises the cluster an hour after all nodes \
+         were updated; to raise it now, run `silhouettectl cluster upgrade`"
+    )]
+    RowTypeNeedsUpgrade,
     /// A member supports only earlier cluster versions.
     #[error(
         "member {member} last ran a release that does not support cluster version {version}; install a later one there, and \

@@ -245,6 +245,41 @@ async fn released_and_current_nodes_form_one_cluster() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_leader_of_a_mixed_cluster_drops_or_logs_a_row_type() -> Result<()> {
+    let (cluster, old) = mixed_cluster().await?;
+    let spec = RoundSpec::for_workers(1).rows_of("f32x2".parse()?);
+    for leader in [(old + 1) % 3, old] {
+        eventually("the node leads", async || make_leader(&cluster, leader).await).await?;
+        for index in 0..3 {
+            let started = cluster.client_of(index)?.start_round(format!("rows-{leader}-{index}"), &spec).await;
+            let error = started.err().context("the round is used")?;
+            ensure!(error.to_string().contains("silhouettectl cluster upgrade"), "{error}");
+        }
+    }
+    cluster.settled().await?;
+    States::new([6; 32]).are_equal(&cluster).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_released_command_line_takes_part_in_a_round_with_a_row_type() -> Result<()> {
+    const ROW: &str = "AACAPwAAAEA=";
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let (current, released) = (cluster.control(), cluster.control().of_version(Version::Released));
+    current.run(&["round", "start", "rows", "--workers=1", "--row-type=f32x2"]).await?.succeeded()?;
+    let start = ["round", "start", "rows", "--workers=1", "--value-type=bytes", "--fixed-value-bytes=8"];
+    released.run(&start).await?.succeeded()?;
+    let publish = ["round", "publish", "rows", "--worker=w0", "--from=-"];
+    released.run_with_input(&publish, &format!("a\t{ROW}\n")).await?.succeeded()?;
+    released.run(&["round", "wait", "rows"]).await?.succeeded()?;
+    released.run(&["round", "get", "rows", "a", "--expect", ROW]).await?.succeeded()?;
+    current.run(&["round", "get", "rows", "a", "--expect", "[1,2]"]).await?.succeeded()?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn snapshots_pass_between_the_versions() -> Result<()> {
     let (mut cluster, old) = mixed_cluster().await?;
     let (client, new) = (cluster.client()?, (old + 1) % 3);

@@ -60,6 +60,7 @@ mod readiness_follows_the_cluster;
 mod released_data_opens_whole;
 mod reports_contain_no_secrets;
 mod restored_disks_split_no_cluster;
+mod rows_keep_their_type;
 mod setup_looks_for_programs;
 mod silhouette_db_commands_are_translated;
 mod syncs_come_in_order;

@@ -17,6 +17,7 @@ mod job_report;
 mod output;
 mod report;
 mod round;
+mod row;
 mod series;
 mod session;
 mod terminal;

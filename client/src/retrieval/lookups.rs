@@ -265,8 +265,9 @@ impl<'a> GetMany<'a> {
     /// Finds the values of a single round.
     async fn open_round(self, delivery: Option<Delivery>) -> Result<Answers, Error> {
         let value_type = delivery.as_ref().and_then(|delivery| delivery.rounds[0].shape.value_type());
+        let row_type = delivery.as_ref().and_then(|delivery| delivery.rounds[0].shape.row_type());
         let (mut values, cost) = Delivery::open_all(Vec::from_iter(delivery), &self.source).await?;
-        Ok(Answers::new(values.pop().unwrap_or_default(), value_type, cost))
+        Ok(Answers { row_type, ..Answers::new(values.pop().unwrap_or_default(), value_type, cost) })
     }
 }
 

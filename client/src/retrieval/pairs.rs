@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use silhouette_proto::PlainPairs;
 
 use super::{CachedRound, Source, download::Download, transfer::DOWNLOADING};
-use crate::{Error, Reason, RoundName, ValueType};
+use crate::{Error, Reason, RoundName, RowType, ValueType};
 
 /// All pairs of a [plain](crate::RoundSpec::plain) round; made by [`Client::pairs`](crate::Client::pairs).
 #[derive(Clone)]
@@ -34,6 +34,11 @@ impl Pairs {
     /// Type of the values, if the round records one.
     pub fn value_type(&self) -> Option<ValueType> {
         self.round.shape.value_type()
+    }
+
+    /// Type of the rows of numbers, if the round records one.
+    pub fn row_type(&self) -> Option<RowType> {
+        self.round.shape.row_type()
     }
 }
 

@@ -5,8 +5,8 @@ use silhouette_pir::okvs::RowLayout;
 use silhouette_proto::v1;
 
 use crate::{
-    AbsentKeys, Digest, Downloads, Error, RoundUid, ValueLength, ValueType,
-    rounds::{downloads_from_wire, read_uid, value_type_from_wire},
+    AbsentKeys, Digest, Downloads, Error, RoundUid, RowType, ValueLength, ValueType,
+    rounds::{downloads_from_wire, read_uid, row_type_from_wire, value_type_from_wire},
 };
 
 /// Converts an error of the core. A `From` implementation would make the core a part of this library's public API.
@@ -22,6 +22,7 @@ pub struct Shape {
     uid: RoundUid,
     value_length: ValueLength,
     value_type: Option<ValueType>,
+    row_type: Option<RowType>,
     encoding_bytes: u64,
     encoding_digest: Digest,
     downloads: Downloads,
@@ -42,6 +43,7 @@ impl Shape {
                 None => return Err(Error::inconsistent(OBJECT, "it does not give the length of values")),
             },
             value_type: value_type_from_wire(shape.value_type),
+            row_type: row_type_from_wire(shape.row_type.as_ref()),
             encoding_bytes: shape.encoding_bytes,
             encoding_digest: Digest::read(&shape.encoding_digest, OBJECT)?,
             downloads: downloads_from_wire(shape.downloads),
@@ -91,6 +93,11 @@ impl Shape {
     /// Type of the values, if the round records one.
     pub const fn value_type(&self) -> Option<ValueType> {
         self.value_type
+    }
+
+    /// Type of the rows of numbers, if the round records one.
+    pub const fn row_type(&self) -> Option<RowType> {
+        self.row_type
     }
 
     /// Result of looking up an absent key.
@@ -205,6 +212,7 @@ pub(super) mod tests {
             hint_bytes: plan.hint_bytes(),
             absent_keys: v1::AbsentKeys::Reported.into(),
             value_type: v1::ValueType::Unspecified.into(),
+            row_type: None,
             small_hint: false,
             plain: false,
             hashed: false,

@@ -248,6 +248,7 @@ fn debug_output_omits_the_values() {
     let answers = Answers {
         values: vec![Some(b"a secret value".to_vec())],
         value_type: None,
+        row_type: None,
         method: Method::Queries,
         traffic: Traffic::default(),
     };

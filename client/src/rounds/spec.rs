@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use silhouette_proto::v1;
+use silhouette_proto::{RowType, v1};
 
 use crate::Error;
 
@@ -184,6 +184,8 @@ pub struct RoundSpec {
     pub absent_keys: AbsentKeys,
     /// Type of the values; `None` if the round records none.
     pub value_type: Option<ValueType>,
+    /// Type of the [rows of numbers](Self::rows_of); `None` if the round records none.
+    pub row_type: Option<RowType>,
     /// Maximum length of a key in bytes; `None` for the cluster's default.
     pub max_key_bytes: Option<u32>,
     /// Whether the round is encoded with a small hint.
@@ -218,6 +220,7 @@ impl RoundSpec {
             downloads: Downloads::default(),
             absent_keys: AbsentKeys::default(),
             value_type: None,
+            row_type: None,
             max_key_bytes: None,
             small_hint: false,
             plain: false,
@@ -328,6 +331,14 @@ impl RoundSpec {
         if value_type.is_number() { self.values_of(NUMBER_BYTES) } else { self }
     }
 
+    /// Records that each value is a row of numbers, so that readers need not be told its type. Values are then bytes of exactly
+    /// the row's length. The cluster must have version 9.
+    #[must_use]
+    pub fn rows_of(mut self, row: RowType) -> Self {
+        self.row_type = Some(row);
+        self.value_type(ValueType::Bytes).values_of(row.bytes())
+    }
+
     /// Encodes the round with a small hint, for clients that look up only a few keys. In a million numbers, their first
     /// lookup transfers a sixth as much, and a query takes the node up to about three times as long. Nodes choose it by
     /// themselves for more than 16,384 pairs, unless the [expected lookups](Self::expected_lookups) are set.
@@ -395,6 +406,7 @@ impl RoundSpec {
             downloads: downloads.into(),
             absent_keys: absent_keys.into(),
             value_type: value_type_to_wire(self.value_type).into(),
+            row_type: self.row_type.map(Into::into),
             max_key_bytes: self.max_key_bytes.unwrap_or(0),
             small_hint: self.small_hint,
             plain: self.plain,
@@ -435,6 +447,7 @@ impl RoundSpec {
             downloads: downloads_from_wire(spec.downloads),
             absent_keys: absent_keys_from_wire(spec.absent_keys),
             value_type: value_type_from_wire(spec.value_type),
+            row_type: row_type_from_wire(spec.row_type.as_ref()),
             max_key_bytes: (spec.max_key_bytes > 0).then_some(spec.max_key_bytes),
             small_hint: spec.small_hint,
             plain: spec.plain,
@@ -482,6 +495,11 @@ pub(crate) fn value_type_from_wire(value_type: i32) -> Option<ValueType> {
     }
 }
 
+/// As with the type of values, an unknown one counts as none.
+pub(crate) fn row_type_from_wire(row: Option<&v1::RowType>) -> Option<RowType> {
+    row?.try_into().ok()
+}
+
 /// Whole milliseconds, at least 1, because 0 means "not set" on the wire.
 fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).max(1)
@@ -501,6 +519,7 @@ mod tests {
             RoundSpec::for_workers(3),
             RoundSpec::for_workers(3).on_conflict(OnConflict::First),
             RoundSpec::for_workers(3).on_conflict(OnConflict::Last),
+            RoundSpec::for_workers(3).rows_of("i16x2x3".parse().expect("a row type")),
             RoundSpec::for_named_workers(["a", "b"])
                 .max_pairs(0)
                 .values_of(8)

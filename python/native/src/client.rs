@@ -11,7 +11,7 @@ use crate::{
     errors::raise,
     rounds::{DataClass, Name, Spec, Timeout, seconds},
     series::{Series, parse_public_key},
-    values::{Listing, Pair, Pairs, Values, encode_keys, encode_pairs, is_row_type, named_type},
+    values::{Listing, Pair, Pairs, RoundType, Values, encode_keys, encode_pairs, is_row_type, named_type},
 };
 
 /// A client and its settings.
@@ -231,7 +231,7 @@ impl Client {
         let (client, keys) = (self.connection()?, encode_keys(PyList::new(py, [key])?.as_any())?);
         start(py, async move {
             let answers = client.get_many(round.0, keys).for_one_key().await?;
-            let recorded = answers.value_type().or(round.1);
+            let recorded = round.1.with_answers(&answers);
             Ok::<_, Error>(Values { wanted, recorded, default: None, found: answers.into_values() })
         })
     }
@@ -258,7 +258,7 @@ impl Client {
                 lookups = lookups.on_progress(move |now| progress.get().set(now.done, now.total));
             }
             let answers = lookups.await?;
-            let recorded = answers.value_type().or(round.1);
+            let recorded = round.1.with_answers(&answers);
             Ok::<_, Error>(Values { wanted, recorded, default: None, found: answers.into_values() })
         })
     }
@@ -295,7 +295,9 @@ pub(crate) fn encode_publication(
     spec: Spec,
 ) -> PyResult<Vec<Pair>> {
     let Spec(spec) = spec;
-    encode_pairs(pairs, named_type(value_type)?)?.for_round(spec.value_type, is_row_type(value_type)?).map_err(raise)
+    encode_pairs(pairs, named_type(value_type)?)?
+        .for_round(RoundType::of(&spec), is_row_type(value_type)?)
+        .map_err(raise)
 }
 
 /// How values are read, by its name in Python.
@@ -329,9 +331,9 @@ async fn uid(client: &Connection, round: Name) -> Result<RoundUid, Error> {
 }
 
 /// The uid of a round, and the type of values that it records.
-async fn find(client: &Connection, round: Name) -> Result<(RoundUid, Option<ValueType>), Error> {
+async fn find(client: &Connection, round: Name) -> Result<(RoundUid, RoundType), Error> {
     match round {
         Name(RoundName::Uid(uid), kind) => Ok((uid, kind)),
-        Name(id, _) => client.get_round(id).await.map(|round| (round.uid, round.spec.value_type)),
+        Name(id, _) => client.get_round(id).await.map(|round| (round.uid, RoundType::of(&round.spec))),
     }
 }

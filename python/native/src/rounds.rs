@@ -9,27 +9,33 @@ use pyo3::{
 };
 use silhouette_client::{
     AbsentKeys, Downloads, HashedList, OnConflict, OnDeadline, Phase, Published, Round, RoundName, RoundSpec,
-    ValueLength, ValueType, Workers,
+    ValueLength, Workers,
 };
 
-use crate::values::named_type;
+use crate::values::{RoundType, named_type, row_type};
 
 /// A round that a call names: an id, or an object with a `uid` and perhaps the type of its values.
 #[derive(Debug)]
-pub(crate) struct Name(pub(crate) RoundName, pub(crate) Option<ValueType>);
+pub(crate) struct Name(pub(crate) RoundName, pub(crate) RoundType);
 
 impl<'py> FromPyObject<'_, 'py> for Name {
     type Error = PyErr;
 
     fn extract(object: Borrowed<'_, 'py, PyAny>) -> PyResult<Self> {
         if let Ok(id) = object.cast::<PyString>() {
-            return Ok(Self(RoundName::Id(id.extract()?), None));
+            return Ok(Self(RoundName::Id(id.extract()?), RoundType::default()));
         }
         let uid: String = object.getattr("uid")?.extract()?;
         let uid = uid.parse().map_err(|error: silhouette_client::Error| PyValueError::new_err(error.to_string()))?;
-        let kind = object.getattr("spec").and_then(|spec| named_type(&spec.getattr("value_type")?)).ok().flatten();
+        let kind = object.getattr("spec").and_then(|spec| round_type(&spec)).unwrap_or_default();
         Ok(Self(RoundName::Uid(uid), kind))
     }
+}
+
+/// Reads the `value_type` of a spec.
+fn round_type(spec: &Bound<'_, PyAny>) -> PyResult<RoundType> {
+    let given = spec.getattr("value_type")?;
+    Ok(RoundType { value: named_type(&given)?, row: row_type(&given)? })
 }
 
 /// Seconds, as Python gives them.
@@ -90,7 +96,7 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
         spec.on_deadline = choice(&object, "on_deadline", &DEADLINES)?;
         spec.downloads = choice(&object, "downloads", &DOWNLOADS)?;
         spec.absent_keys = choice(&object, "absent_keys", &ABSENT_KEYS)?;
-        spec.value_type = named_type(&object.getattr("value_type")?)?;
+        RoundType { value: spec.value_type, row: spec.row_type } = round_type(&object)?;
         let deadline: Option<f64> = object.getattr("deadline")?.extract()?;
         spec.deadline = deadline.map(|given| seconds("deadline", given)).transpose()?;
         spec.retention = object.getattr("retention")?.extract::<Option<f64>>()?.map(retention).transpose()?;
@@ -213,7 +219,7 @@ fn describe_spec<'py>(py: Python<'py>, spec: &RoundSpec) -> PyResult<Bound<'py, 
     fields.set_item("expected_lookups", spec.expected_lookups)?;
     fields.set_item("downloads", name_of(&DOWNLOADS, &spec.downloads))?;
     fields.set_item("absent_keys", name_of(&ABSENT_KEYS, &spec.absent_keys))?;
-    fields.set_item("value_type", spec.value_type.map(ValueType::name))?;
+    fields.set_item("value_type", RoundType::of(spec))?;
     create(py, "RoundSpec", &fields)
 }
 

@@ -12,7 +12,7 @@ use crate::{
     errors::{Failure, raise},
     lists::{Entries, SigningKey},
     rounds::{DataClass, retention, seconds},
-    values::{Pairs, Values, encode_keys, encode_pairs, named_type},
+    values::{Pairs, RoundType, Values, encode_keys, encode_pairs, named_type},
 };
 
 /// A series, for one call: it belongs to the connection of the process that made it.
@@ -205,7 +205,8 @@ fn describe(edition: Edition) -> (String, bool, bool, Option<DataClass<HashedLis
 }
 
 fn values_of(edition: &Edition, wanted: Option<ValueType>, found: Vec<Option<Vec<u8>>>) -> Values {
-    Values { wanted, recorded: edition.value_type(), default: Some(ValueType::Bytes), found }
+    let recorded = RoundType { value: edition.value_type(), row: None };
+    Values { wanted, recorded, default: Some(ValueType::Bytes), found }
 }
 
 /// Shows the steps of a hashed list's publication, such as `uploading part 2 of 4`.

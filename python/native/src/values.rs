@@ -10,12 +10,12 @@ use pyo3::{
     types::{PyBytes, PyDict, PyFloat, PyInt, PyString, PyTuple},
 };
 
-use silhouette_client::{Error, ValueType};
+use silhouette_client::{Answers, ElementType, Error, RoundSpec, RowType, ValueType};
 
 /// A key and its value.
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);
 
-/// Reads the name of a type, or `None`. To the nodes, the type of a row of numbers is bytes.
+/// Reads the name of a type, or `None`. The values of a round with rows of numbers are bytes.
 pub(crate) fn named_type(object: &Bound<'_, PyAny>) -> PyResult<Option<ValueType>> {
     if is_row_type(object)? {
         return Ok(Some(ValueType::Bytes));
@@ -29,6 +29,55 @@ pub(crate) fn named_type(object: &Bound<'_, PyAny>) -> PyResult<Option<ValueType
 /// Whether an object is the numpy type of a row of numbers.
 pub(crate) fn is_row_type(object: &Bound<'_, PyAny>) -> PyResult<bool> {
     object.hasattr(intern!(object.py(), "subdtype"))
+}
+
+/// The code of an element type in numpy, such as `f4`.
+fn numpy_code(element: ElementType) -> String {
+    format!("{}{}", &element.name()[..1], element.bytes())
+}
+
+/// Reads the numpy type of a row of numbers; `None` for any other object.
+pub(crate) fn row_type(object: &Bound<'_, PyAny>) -> PyResult<Option<RowType>> {
+    if !is_row_type(object)? {
+        return Ok(None);
+    }
+    let base = object.getattr("base")?;
+    let code = format!("{}{}", base.getattr("kind")?, base.getattr("itemsize")?);
+    let differs = || PyTypeError::new_err(format!("{base} differs between machines; use rows of float64"));
+    let element = ElementType::ALL.into_iter().find(|element| numpy_code(*element) == code).ok_or_else(differs)?;
+    let row = RowType::new(element, &object.getattr("shape")?.extract::<Vec<u32>>()?);
+    row.map(Some).map_err(|error| PyValueError::new_err(error.to_string()))
+}
+
+/// What a round records about its values.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct RoundType {
+    pub(crate) value: Option<ValueType>,
+    pub(crate) row: Option<RowType>,
+}
+
+impl RoundType {
+    pub(crate) const fn of(spec: &RoundSpec) -> Self {
+        Self { value: spec.value_type, row: spec.row_type }
+    }
+
+    /// The type of these answers. Where they have none, it is this one.
+    pub(crate) fn with_answers(self, answers: &Answers) -> Self {
+        Self { value: answers.value_type().or(self.value), row: answers.row_type().or(self.row) }
+    }
+}
+
+/// Python gets the numpy type of the rows, or else the name of the type, or else `None`.
+impl<'py> IntoPyObject<'py> for RoundType {
+    type Target = PyAny;
+    type Output = Bound<'py, PyAny>;
+    type Error = PyErr;
+
+    fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
+        let Some(row) = self.row else { return self.value.map(ValueType::name).into_bound_py_any(py) };
+        let shape = PyTuple::new(py, row.shape().collect::<Vec<_>>())?;
+        py.import("numpy")?.call_method1("dtype", ((format!("<{}", numpy_code(row.element())), shape),))
+    }
 }
 
 /// Converts a value to another type, unless that would change it. Bytes stand for any type.
@@ -122,16 +171,24 @@ pub(crate) struct Pairs(pub(crate) Vec<Pair>, pub(crate) Option<ValueType>);
 
 impl Pairs {
     /// The pairs, with values of the type that their round records. Without one, readers could take numbers for another type.
-    pub(crate) fn for_round(self, recorded: Option<ValueType>, are_rows: bool) -> Result<Vec<Pair>, Error> {
-        let Self(mut pairs, kind) = self;
-        if are_rows && recorded != Some(ValueType::Bytes) {
-            let problem = "rows need a round for them, such as RoundSpec(..., value_type=np.dtype((np.float32, 16)))";
-            return Err(Error::InvalidArgument(problem.to_owned()));
+    pub(crate) fn for_round(self, round: RoundType, are_rows: bool) -> Result<Vec<Pair>, Error> {
+        let (Self(mut pairs, kind), recorded) = (self, round.value);
+        let refuse = |problem: &str| Err(Error::InvalidArgument(problem.to_owned()));
+        if are_rows && round.row.is_none() {
+            return refuse(
+                "rows need a round for them; publish to the result of start_round with a spec such as RoundSpec(..., \
+                 value_type=np.dtype((np.float32, 16)))",
+            );
         }
-        if recorded.is_none() && kind.is_some_and(ValueType::is_number) && !pairs.is_empty() {
-            let problem =
-                "numbers need a round that records their type; add value_type=int or value_type=float to its RoundSpec";
-            return Err(Error::InvalidArgument(problem.to_owned()));
+        if let Some(kind) = kind.filter(|kind| *kind != ValueType::Bytes && !pairs.is_empty()) {
+            if let Some(row) = round.row {
+                return refuse(&format!("the round has rows of {row}, not single values; use publish_array"));
+            }
+            if kind.is_number() && matches!(recorded, None | Some(ValueType::Bytes)) {
+                return refuse(
+                    "numbers need a round that records their type; add value_type=int or value_type=float to its RoundSpec",
+                );
+            }
         }
         let Some((kind, recorded)) = kind.zip(recorded).filter(|(kind, recorded)| kind != recorded) else {
             return Ok(pairs);
@@ -234,12 +291,12 @@ pub(crate) fn with_note(py: Python<'_>, error: PyErr, note: &str) -> PyErr {
 }
 
 /// Values that were looked up. Python gets a list with an object for each, or `None` for a key that was not published,
-/// and the name of the type that the round records.
+/// and the type that the round records.
 #[derive(Debug)]
 pub(crate) struct Values {
     /// The type that was asked for.
     pub(crate) wanted: Option<ValueType>,
-    pub(crate) recorded: Option<ValueType>,
+    pub(crate) recorded: RoundType,
     /// The type to use if there is neither of these.
     pub(crate) default: Option<ValueType>,
     pub(crate) found: Vec<Option<Vec<u8>>>,
@@ -249,8 +306,11 @@ impl Values {
     fn object<'py>(&self, py: Python<'py>, bytes: &[u8]) -> PyResult<Bound<'py, PyAny>> {
         let untyped =
             || PyTypeError::new_err("the round records no type of values; give value_type, or dtype for an array");
-        let kind = self.wanted.or(self.recorded).or(self.default).ok_or_else(untyped)?;
-        let recorded = self.recorded.unwrap_or(kind);
+        let kind = self.wanted.or(self.recorded.value).or(self.default).ok_or_else(untyped)?;
+        if let Some(row) = self.recorded.row.filter(|_| kind != ValueType::Bytes) {
+            return Err(PyValueError::new_err(format!("the round has rows of {row}; use get_array, without a dtype")));
+        }
+        let recorded = self.recorded.value.unwrap_or(kind);
         let problem = || format!("a value of the round's type {} is not a valid {}", recorded.name(), kind.name());
         decode(kind, py, &convert(recorded, bytes, kind).ok_or_else(|| PyValueError::new_err(problem()))?)
     }
@@ -263,7 +323,7 @@ impl<'py> IntoPyObject<'py> for Values {
 
     fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
         let values = self.found.iter().map(|value| value.as_ref().map(|bytes| self.object(py, bytes)).transpose());
-        (values.collect::<PyResult<Vec<_>>>()?, self.recorded.map(ValueType::name)).into_pyobject(py)
+        (values.collect::<PyResult<Vec<_>>>()?, self.recorded).into_pyobject(py)
     }
 }
 
@@ -282,7 +342,8 @@ impl<'py> IntoPyObject<'py> for Listing {
     type Error = PyErr;
 
     fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
-        let types = Values { wanted: self.wanted, recorded: self.pairs.value_type(), default: None, found: Vec::new() };
+        let recorded = RoundType { value: self.pairs.value_type(), row: self.pairs.row_type() };
+        let types = Values { wanted: self.wanted, recorded, default: None, found: Vec::new() };
         let not_text = |_| PyValueError::new_err("a key of the round is not a valid str; list it with key_type=bytes");
         let dictionary = PyDict::new(py);
         for (key, value) in self.pairs.iter() {

@@ -12,14 +12,14 @@ import numpy.typing as npt
 from . import _settings, _values
 from ._native import Progress
 from ._settings import ConnectionOptions
-from ._values import Key, Pairs, TypeName, Value
+from ._values import Key, Pairs, StoredType, Value
 from .errors import SilhouetteWarning
 from .rounds import Published, Round, row_type
 
 type Mode = Literal["auto", "pir", "download"]
 """How lookups read values: by private queries, by downloading everything, or by whichever suits the number of keys."""
 
-type Found = Future[tuple[list[Any], TypeName | None]]
+type Found = Future[tuple[list[Any], StoredType | None]]
 """Values that were looked up, and the type that their round records."""
 
 
@@ -57,7 +57,7 @@ class Connection:
 
     def _publish_array(
         self,
-        round: Round | str,
+        round: Round,
         worker: str,
         keys: npt.ArrayLike,
         values: npt.ArrayLike,
@@ -88,8 +88,6 @@ class Connection:
         progress: Progress | None,
     ) -> Found:
         wanted = None if dtype is None else _values.number_type(np.dtype(dtype))
-        if (row := row_type(round)) is not None and (not isinstance(wanted, np.dtype) or wanted != row):
-            raise ValueError(f"the round has rows of shape {row.shape} and type {row.base}; leave dtype out")
         _values.refuse_table(keys)
         listed = _values.unchanged(keys).ravel().tolist()
         return self._native.get_many(round, listed, wanted, exactly, mode, progress)

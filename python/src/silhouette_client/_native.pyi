@@ -108,7 +108,7 @@ class Entries:
 
 type _PublishedList = tuple[Round, int, list[tuple[int, str | None]], str]
 type _Edition = tuple[str, bool, bool, HashedList | None]
-type _Values = tuple[list[Any], TypeName | None]
+type _Values = tuple[list[Any], StoredType | None]
 type _SeriesValues = tuple[_Edition, _Values, list[bytes | None]]
 type _CheckedKeys = tuple[_Edition, _Values, list[bytes | None], list[str | None]]
 

@@ -157,9 +157,13 @@ def _row_bytes(rows: npt.NDArray[Any], row: np.dtype[Any]) -> list[bytes]:
     return cast(list[bytes], stored.reshape(-1).view(f"V{row.itemsize}").tolist())
 
 
-def masked(found: tuple[list[Any], TypeName | None], keys: npt.ArrayLike, dtype: npt.DTypeLike | None) -> Array:
+def masked(found: tuple[list[Any], StoredType | None], keys: npt.ArrayLike, dtype: npt.DTypeLike | None) -> Array:
     """Returns values as an array in which absent ones are masked, given the type that their round records."""
     values, recorded = found
+    if isinstance(recorded, np.dtype):
+        if dtype is not None and (isinstance(given := number_type(np.dtype(dtype)), str) or given != recorded):
+            raise ValueError(f"the round has rows of shape {recorded.shape} and type {recorded.base}; leave dtype out")
+        dtype, recorded = recorded, "bytes"
     absent = np.array([value is None for value in values], dtype=bool)
     if dtype is not None and not isinstance(row := number_type(np.dtype(dtype)), str):
         present = [value for value in values if value is not None]

@@ -11,7 +11,7 @@ from . import _values
 from ._connection import Connection, Mode
 from ._settings import ConnectionOptions
 from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec, row_type, with_row_type
+from .rounds import Published, Round, RoundSpec, with_row_type
 from .series import AsyncSeries, Omitted, PublicKeys, public_keys
 
 
@@ -74,6 +74,7 @@ class AsyncClient(Connection):
         self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike
     ) -> Published:
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out."""
+        round = await self.get_round(round) if isinstance(round, str) else round
         call = self._publish_array(round, worker, keys, values, None)
         return await asyncio.wrap_future(call)
 
@@ -133,7 +134,6 @@ class AsyncClient(Connection):
         mode: Mode = "auto",
     ) -> Array:
         """Looks up an array of keys, and returns an array of the same shape in which absent keys are masked."""
-        dtype = row_type(round) if dtype is None else dtype
         call = self._get_array(round, keys, dtype, exactly, mode, None)
         return _values.masked(self._with_warnings(await asyncio.wrap_future(call)), keys, dtype)
 

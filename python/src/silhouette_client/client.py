@@ -12,7 +12,7 @@ from ._native import Progress
 from ._progress import result, result_shown
 from ._settings import ConnectionOptions
 from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec, row_type, with_row_type
+from .rounds import Published, Round, RoundSpec, with_row_type
 from .series import Omitted, PublicKeys, Series, public_keys
 
 
@@ -100,6 +100,7 @@ class Client(Connection):
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out.
 
         With a further axis, the values are a row for each key. A row is left out if any of its numbers is masked.
+        Rows are converted to the round's type, and refused if that would change a number.
 
         >>> import numpy as np
         >>> with connect() as client:
@@ -110,6 +111,7 @@ class Client(Connection):
          [-- --]]
         """
         progress = Progress()
+        round = self.get_round(round) if isinstance(round, str) else round
         call = self._publish_array(round, worker, keys, values, progress)
         return result_shown(call, progress, "publishing")
 
@@ -205,8 +207,7 @@ class Client(Connection):
     ) -> Array:
         """Looks up an array of keys, and returns an array of the same shape in which absent keys are masked.
 
-        Without `dtype`, the values have the type that the round records. Rows add their axes to the result. They
-        need a `dtype` such as `np.dtype((np.float32, 16))`, unless `round` stems from `start_round`.
+        Without `dtype`, the values have the type that the round records. Rows add their axes to the result.
 
         >>> import numpy as np
         >>> with connect() as client:
@@ -220,7 +221,6 @@ class Client(Connection):
         30
         """
         progress = Progress()
-        dtype = row_type(round) if dtype is None else dtype
         call = self._get_array(round, keys, dtype, exactly, mode, progress)
         return _values.masked(self._with_warnings(result_shown(call, progress, "looking up")), keys, dtype)
 

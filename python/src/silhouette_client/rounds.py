@@ -75,8 +75,7 @@ class RoundSpec:
     """The type of the values, such as `int`. Numbers can be published only with one, and lookups then need not name it.
 
     A type such as `np.dtype((np.float32, 16))` gives each key a row of numbers, for `publish_array` and `get_array`.
-    Nodes record only the length of a row, so the type is known to the round that `start_round` returns, and to
-    `wait`'s result for that round.
+    Nodes record that type too, from cluster version 9 on.
     """
 
     max_key_bytes: int | None = None
@@ -201,6 +200,9 @@ def row_type(source: Round | RoundSpec | str) -> np.dtype[Any] | None:
 
 
 def with_row_type(round: Round, source: Round | RoundSpec | str) -> Round:
-    """Returns what the nodes have said about a round, with the type of its rows from `source`."""
+    """Returns what the nodes have said about a round, with the type of its rows from `source`.
+
+    A round that a worker of release 0.10 has started records only their length.
+    """
     row = row_type(source)
     return round if row is None else replace(round, spec=replace(round.spec, value_type=row))

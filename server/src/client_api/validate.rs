@@ -10,7 +10,7 @@ pub(super) use cluster::{
 };
 use silhouette_okvs::ValueLayout;
 use silhouette_proto::{
-    chunks_digest,
+    RowType, chunks_digest,
     v1::{self, round_spec},
 };
 
@@ -80,7 +80,12 @@ impl StartRequest {
     /// Reads the request for a round that is to be started now.
     pub(crate) fn for_new_round(request: &v1::StartRoundRequest, state: &State) -> Result<Self, ApiError> {
         let mut start = Self::read(request, state.limits())?;
-        start.spec.omissions.take_if(|_| !state.marks_rounds());
+        if !state.marks_rounds() {
+            if start.spec.row_type.is_some() {
+                return Err(ApiError::RowTypeNeedsUpgrade);
+            }
+            start.spec.omissions = None;
+        }
         Ok(start)
     }
 
@@ -255,6 +260,7 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
     spec.downloads = downloads.unwrap_or_default();
     spec.absent_keys = absent_keys.unwrap_or_default();
     spec.value_type = value_type.flatten();
+    spec.row_type = given.row_type.as_ref().and_then(|row| fields.take("row_type", RowType::try_from(row)));
     spec.deadline_ms = (given.deadline_ms > 0).then_some(given.deadline_ms);
     if given.retention_ms > 0 {
         spec.retention_ms = given.retention_ms;

@@ -271,6 +271,7 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
         downloads: downloads(spec.downloads).into(),
         absent_keys: absent_keys(spec.rows(spec.values)).into(),
         value_type: value_type(spec.value_type).into(),
+        row_type: spec.row_type.map(Into::into),
         small_hint: spec.small_hint,
         plain: spec.plain,
         hashed: spec.hashed,
@@ -315,6 +316,7 @@ pub(super) fn shape(ready: &ReadyRound, held: &HeldRound) -> v1::Shape {
         downloads: downloads(ready.downloads).into(),
         encoding_bytes: held.encoding_bytes() as u64,
         value_type: value_type(ready.value_type).into(),
+        row_type: ready.row_type.map(Into::into),
         plain: true,
         ..v1::Shape::default()
     };

@@ -6,7 +6,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use bytes::Bytes;
 use parking_lot::RwLock;
 use silhouette_okvs::ValueLayout;
-use silhouette_proto::series_of;
+use silhouette_proto::{RowType, series_of};
 
 use crate::{
     error::RoundName,
@@ -25,6 +25,7 @@ pub(crate) struct ReadyRound {
     pub(crate) downloads: Downloads,
     pub(crate) values: ValueLayout,
     pub(crate) value_type: Option<ValueType>,
+    pub(crate) row_type: Option<RowType>,
     /// Whether it holds the buckets of a hashed list.
     pub(crate) hashed: bool,
     /// Whether it was started for a list, or for a part of one. Only nodes know that.
@@ -57,6 +58,7 @@ impl ReadyRound {
             downloads: spec.downloads,
             values: round.parameters().map_or(spec.values, |parameters| parameters.values(spec)),
             value_type: spec.value_type,
+            row_type: spec.row_type,
             hashed: spec.hashed,
             is_for_list: round.is_for_list(),
             manifest: round.record.manifest.clone().map(Manifest::new),

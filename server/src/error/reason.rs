@@ -62,7 +62,7 @@ impl ApiError {
             Self::ChangeInFlight { .. } => Reason::ChangeInFlight,
             Self::MemberActive { .. } => Reason::MemberActive,
             Self::NotAnotherVoter { .. } => Reason::MemberNotFound,
-            Self::VersionUnsupported { .. } => Reason::VersionUnsupported,
+            Self::VersionUnsupported { .. } | Self::RowTypeNeedsUpgrade => Reason::VersionUnsupported,
             Self::MemberUnreachable { .. } => Reason::MemberUnreachable,
         }
     }

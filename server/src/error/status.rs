@@ -3,6 +3,7 @@
 use std::{collections::HashMap, iter, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use silhouette_proto::MARKS_VERSION;
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt};
 
@@ -51,9 +52,7 @@ impl ApiError {
             }
             Self::RoundNotReady { id, phase } => vec![("roundId", id.to_string()), ("phase", phase.to_string())],
             Self::RoundFailed { id, why } => vec![("roundId", id.to_string()), ("why", why.clone())],
-            Self::RoundNotHeld { id, holders } => {
-                vec![("roundId", id.to_string()), ("holders", holders.join(","))]
-            }
+            Self::RoundNotHeld { id, holders } => vec![("roundId", id.to_string()), ("holders", holders.join(","))],
             Self::QueryMalformed { id, expected, found } => vec![
                 ("roundId", id.to_string()),
                 ("expectedBytes", expected.to_string()),
@@ -131,6 +130,7 @@ impl ApiError {
             Self::VersionUnsupported { member, version } => {
                 vec![("memberId", member.to_string()), ("version", version.to_string())]
             }
+            Self::RowTypeNeedsUpgrade => vec![("version", MARKS_VERSION.to_string())],
             Self::MemberUnreachable { member, why } => vec![("memberId", member.to_string()), ("why", why.clone())],
             Self::WrongInstance { ours } => vec![("instanceId", ours.to_string())],
         }

@@ -108,6 +108,7 @@ fn samples() -> Vec<ApiError> {
         ApiError::MemberActive { member, silence: Duration::from_millis(1_200) },
         ApiError::NotAnotherVoter { member },
         ApiError::VersionUnsupported { member, version: 2 },
+        ApiError::RowTypeNeedsUpgrade,
         ApiError::MemberUnreachable { member, why: "connection refused".to_owned() },
     ];
     let limits = NodeLimit::ALL.map(|limit| ApiError::LimitReached { limit, allowed: 7 });

@@ -158,6 +158,7 @@ fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape) -> ReadyRound {
             v1::shape::ValueLength::FixedValueBytes(bytes) => ValueLayout::Fixed { bytes },
         },
         value_type: ValueType::from_wire(shape.value_type()),
+        row_type: shape.row_type.as_ref().and_then(|row| row.try_into().ok()),
         hashed: shape.hashed,
         is_for_list: false,
         manifest: None,

@@ -4,7 +4,7 @@
 //! until then stops cluster time and proposes only what keeps the cluster running. So nothing else has to ask for the version. That gate is needed:
 //! a member of Silhouette 0.9 would apply some of today's entries differently at an earlier version.
 
-use silhouette_proto::MINIMUM_VERSION;
+use silhouette_proto::{MARKS_VERSION, MINIMUM_VERSION};
 
 use super::{Command, State};
 
@@ -13,9 +13,6 @@ pub(super) const FIRST_VERSION: u32 = 1;
 
 /// From this version on, members report an encoding before they have stored it.
 const EARLY_REPORTS_VERSION: u32 = 5;
-
-/// From this version on, a leader [marks](super::RoundSpec::omissions) new rounds.
-const MARKS_VERSION: u32 = 9;
 
 pub(super) const fn first_version() -> u32 {
     FIRST_VERSION
@@ -33,7 +30,7 @@ impl State {
         self.version() < MINIMUM_VERSION
     }
 
-    /// Whether all members can apply the entries of a marked round. Everything else follows a round's mark, never the version.
+    /// Whether all members can apply the entries of a [marked](super::RoundSpec::omissions) round. Everything else follows a round's mark, never the version.
     pub(crate) fn marks_rounds(&self) -> bool {
         self.version() >= MARKS_VERSION
     }

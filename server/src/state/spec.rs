@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use silhouette_okvs::{RowLayout, ValueLayout};
-use silhouette_proto::v1;
+use silhouette_proto::{RowType, v1};
 use silhouette_tls::Grant;
 
 use super::{Limits, limits::how_to_raise, outcome::FieldViolation};
@@ -142,6 +142,9 @@ pub struct RoundSpec {
     /// Type of the values, if the round records one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_type: Option<ValueType>,
+    /// Type of the rows of numbers, if the round records one. Only a marked round can.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "row_type_text")]
+    pub row_type: Option<RowType>,
     /// Maximum length of a key, if the round states one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_key_bytes: Option<u32>,
@@ -196,6 +199,21 @@ enum ValueLayoutFields {
     Variable { max_bytes: u32 },
 }
 
+/// Stores a [`RowType`] as its text.
+mod row_type_text {
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer, de::Error as _};
+    use silhouette_proto::RowType;
+
+    #[expect(clippy::ref_option, reason = "serde passes references")]
+    pub(super) fn serialize<S: Serializer>(row: &Option<RowType>, serializer: S) -> Result<S::Ok, S::Error> {
+        row.map(|row| row.to_string()).serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RowType>, D::Error> {
+        Option::<String>::deserialize(deserializer)?.map(|text| text.parse().map_err(D::Error::custom)).transpose()
+    }
+}
+
 /// Maximum number of expected lookups per client; beyond that, clients simply download the encoding.
 const MAX_EXPECTED_LOOKUPS: u32 = 1 << 16;
 
@@ -219,6 +237,7 @@ impl RoundSpec {
             downloads: Downloads::default(),
             absent_keys: AbsentKeys::default(),
             value_type: None,
+            row_type: None,
             max_key_bytes: None,
             small_hint: false,
             plain: false,
@@ -263,6 +282,7 @@ impl RoundSpec {
             downloads,
             absent_keys,
             value_type,
+            row_type,
             max_key_bytes,
             small_hint,
             plain,
@@ -295,6 +315,8 @@ impl RoundSpec {
             ("downloads", *downloads != other.downloads),
             ("absent_keys", *absent_keys != other.absent_keys),
             ("value_type", *value_type != other.value_type),
+            // Workers of 0.10 state no row type, and their rounds record none.
+            ("row_type", row_type.zip(other.row_type).is_some_and(|(own, other)| own != other)),
             ("max_key_bytes", *max_key_bytes != other.max_key_bytes),
             ("small_hint", *small_hint != other.small_hint),
             ("plain", *plain != other.plain),
@@ -354,6 +376,16 @@ impl RoundSpec {
                 || self.values == ValueLayout::Fixed { bytes: NUMBER_BYTES },
             "value_type",
             format!("numbers need values of exactly {NUMBER_BYTES} bytes"),
+        );
+        require(
+            self.row_type.is_none_or(|row| {
+                self.value_type == Some(ValueType::Bytes)
+                    && self.values == ValueLayout::Fixed { bytes: row.bytes() }
+                    && !self.hashed
+            }),
+            "row_type",
+            "rows of numbers need values of the type bytes and of exactly their length, in a round that is not hashed"
+                .to_owned(),
         );
         require(
             !self.plain

@@ -62,6 +62,15 @@ impl Pairs {
         self.iter().map(|(key, _)| key)
     }
 
+    /// The same keys and lines with other values. An error comes with the index of its pair.
+    pub(crate) fn convert_values<E>(&self, convert: impl Fn(&[u8]) -> Result<Vec<u8>, E>) -> Result<Self, (usize, E)> {
+        let mut converted = Self::default();
+        for (index, (key, value)) in self.iter().enumerate() {
+            converted.push(self.line(index), key, &convert(value).map_err(|error| (index, error))?);
+        }
+        Ok(converted)
+    }
+
     /// Each key with its line.
     pub(crate) fn numbered_keys(&self) -> impl Iterator<Item = (usize, &[u8])> + Clone {
         self.entries.iter().map(|entry| entry.line).zip(self.keys())

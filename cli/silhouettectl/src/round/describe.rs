@@ -103,6 +103,9 @@ impl Description {
         let choice = if spec.leaves_length_to_nodes() { "; the nodes choose the length of rows" } else { "" };
         fields.add_below("Values", &(value_length(spec.accepted_length()) + choice));
         fields.add_below("Value type", &or_none(value_type(spec)));
+        if let Some(row) = spec.row_type {
+            fields.add_below("Row type", &row);
+        }
         fields.add_below("On conflict", &on_conflict(spec.on_conflict));
         fields.add_below("Deadline", &or_none(deadline));
         let kept = |time| {

@@ -9,6 +9,7 @@ pub(crate) use self::entries::{Entries, Found, compare};
 use crate::{
     failure::{Exit, Failure},
     input::{EARLY_CHECK_BYTES, InputFile, KeysToFind, Layout, Source},
+    row::{self, choose_rows, type_in_files},
     session::Session,
     terminal::Bar,
     value_type::{Notation as _, ValueType, choose_type, type_flag},
@@ -97,8 +98,14 @@ impl Get {
         let client = session.reader()?;
         let shape = client.shape(self.id.as_str()).await?;
         let value_type = choose_type(reading.value_type, shape.value_type())?;
-        let expected = reading.expected(value_type)?;
-        let listed = keys_in(value_type)?;
+        let rows = choose_rows(reading.value_type, shape.row_type());
+        let expected = match rows.zip(reading.expect.as_ref()) {
+            Some((rows, text)) => {
+                Some(row::parse(rows, text.as_bytes()).map_err(|error| Failure::Usage(format!("--expect: {error}")))?)
+            }
+            None => reading.expected(value_type)?,
+        };
+        let listed = keys_in(type_in_files(value_type, rows))?;
         drop(content);
         reading.refuse_empty(&listed)?;
         session.terminal.warn(&listed.warnings);
@@ -114,7 +121,7 @@ impl Get {
         let compared = expected.map_or(Ok(()), |expected| compare(&values, &expected));
         // The values are shown in any case, so that users can see an unexpected one.
         let found = keys.zip(values.iter().map(Option::as_deref));
-        session.show(&Entries::new(found, value_type, has_no_values(shape.value_length()))?)?;
+        session.show(&Entries::new(found, value_type, has_no_values(shape.value_length()))?.with_rows(rows))?;
         compared.map(|()| Exit::Done)
     }
 }

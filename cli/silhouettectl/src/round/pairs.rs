@@ -6,6 +6,7 @@ use silhouette_text::printable_json;
 use super::get::{Entries, Found};
 use crate::{
     failure::{Exit, Failure},
+    row::choose_rows,
     session::Session,
     terminal::{self, Bar},
     value_type::{ValueType, choose_type, type_flag},
@@ -47,6 +48,7 @@ impl Pairs {
         session.terminal.warn(&client.take_warnings());
         let kind = choose_type(self.value_type, pairs.value_type())?;
         let entries = Entries::new(pairs.iter().map(|(key, value)| (key, Some(value))), kind, false)?;
+        let entries = entries.with_rows(choose_rows(self.value_type, pairs.row_type()));
         if session.globals.output.is_document() {
             session.show(&entries)?;
         } else {

@@ -12,6 +12,7 @@ use crate::{
     failure::{Exit, Failure},
     input::{Capacity, EARLY_CHECK_BYTES, InputFile, Layout, Publication, Source},
     output::DryRun,
+    row::{self, choose_rows, type_in_files},
     session::Session,
     terminal::Bar,
     value_type::{ValueType, choose_type, type_flag},
@@ -111,8 +112,17 @@ impl Publish {
         let client = session.client()?;
         let round = client.get_round(self.id.as_str()).await?;
         let value_type = choose_type(self.value_type, round.spec.value_type)?;
-        let publication = file.publication(&content, value_type, has_no_values(round.spec.accepted_length()))?;
+        let rows = choose_rows(self.value_type, round.spec.row_type);
+        let allows_bare_keys = has_no_values(round.spec.accepted_length());
+        let mut publication = file.publication(&content, type_in_files(value_type, rows), allows_bare_keys)?;
         drop(content);
+        if let Some(rows) = rows {
+            let converted = publication.pairs.convert_values(|json| row::parse(rows, json));
+            publication.pairs = converted.map_err(|(index, error)| {
+                let place = publication.place(index);
+                Failure::Usage(format!("{place}: {error}; for the bytes of rows in base64, give --value-type bytes"))
+            })?;
+        }
         self.format.check_complete(&self.from, &publication)?;
         if let Some(doubt) = self.doubt(&round, value_type, &publication) {
             return Err(Failure::Usage(doubt));
@@ -174,7 +184,9 @@ impl Publish {
         let spec = client.get_round(self.id.as_str()).await?.spec;
         // The nodes enforce the limits anyway, so a worker that cannot read them may go on.
         let limits = client.round_limits().await.unwrap_or_default();
-        Ok(Capacity { limits, max_pairs: spec.max_pairs, value_type: choose_type(self.value_type, spec.value_type)? })
+        let rows = choose_rows(self.value_type, spec.row_type);
+        let value_type = type_in_files(choose_type(self.value_type, spec.value_type)?, rows);
+        Ok(Capacity { limits, max_pairs: spec.max_pairs, value_type })
     }
 
     /// Shows what would be published, unless the round is certain to refuse it.

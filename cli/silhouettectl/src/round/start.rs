@@ -4,7 +4,7 @@ use std::{str::FromStr, time::Duration};
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Reason, Round, RoundSpec, ValueLength, Workers};
+use silhouette_client::{Reason, Round, RoundSpec, RowType, ValueLength, Workers};
 
 use super::view::{RoundDocument, SpecDocument, name};
 use crate::{
@@ -45,6 +45,9 @@ pub(crate) struct Start {
     /// Type of the values, which `round publish` and `round get` then use; numbers have exactly 8 bytes [default: none]
     #[arg(long, value_name = "TYPE", value_parser = type_flag())]
     value_type: Option<ValueType>,
+    /// Makes each value a row of numbers, which commands show and read as a JSON array: f32x16 is a vector, and i32x2x3 a matrix
+    #[arg(long, value_name = "TYPE", conflicts_with_all = ["value_type", "max_value_bytes", "fixed_value_bytes"])]
+    row_type: Option<RowType>,
     /// What happens when two workers publish the same key
     #[arg(long, value_name = "RULE", value_enum, default_value_t = OnConflict::Reject)]
     on_conflict: OnConflict,
@@ -138,6 +141,7 @@ fn is_same_round(asked: &RoundSpec, started: &RoundSpec) -> bool {
     let with_defaults = |spec: &RoundSpec| {
         let mut spec = spec.clone();
         spec.retention = spec.retention.or(started.retention);
+        spec.row_type.take_if(|_| asked.row_type.is_none() || started.row_type.is_none());
         spec.value_length.get_or_insert(ValueLength::UpTo(RoundSpec::DEFAULT_VALUE_BYTES));
         spec.expected_lookups.get_or_insert(RoundSpec::DEFAULT_EXPECTED_LOOKUPS);
         spec
@@ -227,6 +231,9 @@ impl Start {
         }
         if let Some(bytes) = self.fixed_value_bytes {
             spec = spec.values_of(bytes);
+        }
+        if let Some(row) = self.row_type {
+            spec = spec.rows_of(row);
         }
         if let Some(value_type) = self.value_type {
             let length = spec.value_length;

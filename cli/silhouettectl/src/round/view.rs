@@ -70,6 +70,8 @@ pub(crate) struct SpecDocument {
     downloads: &'static str,
     absent_keys: &'static str,
     value_type: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    row_type: Option<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     small_hint: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -157,6 +159,7 @@ impl From<&RoundSpec> for SpecDocument {
             downloads: downloads(spec.downloads),
             absent_keys: absent_keys(spec.absent_keys),
             value_type: value_type(spec),
+            row_type: spec.row_type.map(|row| row.to_string()),
             small_hint: spec.small_hint,
             plain: spec.plain,
             hashed: spec.hashed,

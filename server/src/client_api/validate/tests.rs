@@ -78,6 +78,34 @@ fn all_fields_of_a_spec_are_kept() {
     assert_eq!((spec.expected_lookups, spec.value_type), (9, Some(ValueType::I64)));
 }
 
+fn of_rows(text: &str) -> v1::RoundSpec {
+    let row: RowType = text.parse().expect("a row type");
+    let value_length = Some(round_spec::ValueLength::FixedValueBytes(row.bytes()));
+    v1::RoundSpec { row_type: Some(row.into()), value_type: v1::ValueType::Bytes.into(), value_length, ..of_workers(1) }
+}
+
+#[test]
+fn rows_need_values_of_their_length_and_a_known_type() {
+    let rows = of_rows("f32x2");
+    assert_eq!(start("r", rows.clone()).expect("it is valid").spec.row_type, "f32x2".parse().ok());
+    for spec in [
+        v1::RoundSpec { value_length: Some(round_spec::ValueLength::FixedValueBytes(12)), ..rows.clone() },
+        v1::RoundSpec { value_type: v1::ValueType::F64.into(), ..rows.clone() },
+        v1::RoundSpec { hashed: true, ..rows.clone() },
+        v1::RoundSpec { row_type: Some(v1::RowType { element: 99, shape: vec![2] }), ..rows },
+    ] {
+        assert_eq!(bad_fields(start("r", spec)), ["row_type"]);
+    }
+}
+
+#[test]
+fn no_row_type_is_logged_below_version_9() {
+    let request =
+        v1::StartRoundRequest { round_id: "r".to_owned(), spec: Some(of_rows("f32x2")), ..Default::default() };
+    assert_eq!(StartRequest::for_new_round(&request, &at_version(8)), Err(ApiError::RowTypeNeedsUpgrade));
+    assert!(StartRequest::for_new_round(&request, &at_version(9)).is_ok());
+}
+
 #[test]
 fn numbers_need_values_of_eight_bytes() {
     use round_spec::ValueLength::{FixedValueBytes, MaxValueBytes};

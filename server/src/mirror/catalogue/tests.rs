@@ -80,6 +80,7 @@ fn hold_all(catalogue: &mut Catalogue, listed: &Listed) -> Vec<String> {
             downloads: Downloads::Allowed,
             values: ValueLayout::Fixed { bytes: 8 },
             value_type: None,
+            row_type: None,
             hashed: false,
             is_for_list: false,
             manifest: None,

@@ -3,12 +3,13 @@
 use std::fmt::Display;
 
 use serde::{Serialize, Serializer};
-use silhouette_client::Edition;
+use silhouette_client::{Edition, RowType};
 
 use crate::{
     failure::Failure,
     output::{NONE, Table, Text, View},
     round::hashed_list::SignatureDocument,
+    row,
     value_type::{DisplayValue, Notation as _, ValueError, ValueType},
 };
 
@@ -45,6 +46,7 @@ struct HashedEntry<'a> {
 pub(crate) struct Entries<'a, I> {
     found: I,
     kind: ValueType,
+    rows: Option<RowType>,
     /// Whether an empty value only says that its key is present: in a round without values, and in a hashed list.
     is_set: bool,
     edition: Option<&'a Edition>,
@@ -56,7 +58,7 @@ pub(crate) struct Entries<'a, I> {
 impl<'a, I: Iterator<Item = Found<'a>> + Clone> Entries<'a, I> {
     /// An error names the key by its position among the requested keys, never by its content.
     pub(crate) fn new(found: I, kind: ValueType, is_set: bool) -> Result<Self, Failure> {
-        let entries = Self { found, kind, is_set, edition: None, matched: &[], signature: None };
+        let entries = Self { found, kind, rows: None, is_set, edition: None, matched: &[], signature: None };
         // Any bytes can be shown as these types.
         if !matches!(kind, ValueType::Text | ValueType::Bytes) {
             // So can any eight bytes as a number, and reading them would be a cache miss for each.
@@ -67,6 +69,11 @@ impl<'a, I: Iterator<Item = Found<'a>> + Clone> Entries<'a, I> {
             }
         }
         Ok(entries)
+    }
+
+    /// Shows the values as numbers, if they are rows of this type.
+    pub(crate) fn with_rows(self, rows: Option<RowType>) -> Self {
+        Self { rows, ..self }
     }
 
     /// Adds the list of a series that the values come from and, if it is hashed, the entry that matched each key.
@@ -90,6 +97,9 @@ impl<'a, I: Iterator<Item = Found<'a>> + Clone> Entries<'a, I> {
     }
 
     fn show(&self, value: Option<&'a [u8]>) -> Result<Option<DisplayValue<'a>>, ValueError> {
+        if let Some(numbers) = self.rows.zip(value).and_then(|(rows, bytes)| row::show(rows, bytes)) {
+            return Ok(Some(DisplayValue::Json(numbers)));
+        }
         value
             .map(|bytes| if self.is_set && bytes.is_empty() { ValueType::Text } else { self.kind }.show(bytes))
             .transpose()

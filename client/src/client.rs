@@ -180,7 +180,8 @@ impl Client {
     /// Starts a round, or returns it as it is if it was already started with the same spec. Every worker may call this.
     ///
     /// # Errors
-    /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id and another spec exists,
+    /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id exists, and has another spec or leaves a length or
+    /// hint to the nodes that this one states,
     /// `ROUND_ID_RETIRED` if the id was in use within the last 24 hours, and `MEMORY_BUDGET_EXCEEDED`,
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. If other rounds are
     /// about to make room, the call waits in line instead. That counts as progress, so the client's timeout does not end it.

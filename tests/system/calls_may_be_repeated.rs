@@ -86,8 +86,8 @@ async fn a_round_started_again_is_the_same_round_and_other_specs_are_refused() -
         assert_refusal(&refusal, "ROUND_SPEC_DIFFERS", Code::AlreadyExists);
         assert_eq!(refusal.metadata["fields"], "max_pairs,expected_lookups");
     }
-    // Defaults that are written out are the same spec.
-    let explicit = v1::RoundSpec { expected_lookups: 6, ..spec.clone() };
+    // Defaults that are written out are the same spec, unless the nodes choose them.
+    let explicit = v1::RoundSpec { value_length: Some(v1::round_spec::ValueLength::MaxValueBytes(64)), ..spec.clone() };
     assert_eq!(cluster.node(1).wire()?.start("again", explicit).await?.round_uid, first.round_uid);
     let leader = cluster.leader().await?;
     cluster.node_mut(leader).kill()?;

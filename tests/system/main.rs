@@ -25,6 +25,7 @@ mod a_series_is_replaced_whole;
 mod a_servers_text_stays_text;
 mod a_signed_list_cannot_be_forged;
 mod a_small_round_takes_few_steps;
+mod a_stated_option_is_never_dropped;
 mod a_survivor_cannot_overwrite_a_new_cluster;
 mod access_is_controlled;
 mod bad_input_changes_nothing;

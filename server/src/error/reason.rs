@@ -73,7 +73,7 @@ const fn of_rejection(rejection: &Rejection) -> Reason {
         Rejection::RoundNotFound { .. } => Reason::RoundNotFound,
         Rejection::RoundClosed { .. } => Reason::RoundClosed,
         Rejection::RoundIdRetired { .. } => Reason::RoundIdRetired,
-        Rejection::RoundSpecDiffers { .. } => Reason::RoundSpecDiffers,
+        Rejection::RoundSpecDiffers { .. } | Rejection::OptionLeftToNodes { .. } => Reason::RoundSpecDiffers,
         Rejection::RoundNotReady { .. } => Reason::RoundNotReady,
         Rejection::SeriesMixed { .. } => Reason::SeriesMixed,
         Rejection::ListReplaced { .. } | Rejection::RollbackOutdated { .. } => Reason::ListReplaced,

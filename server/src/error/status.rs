@@ -182,7 +182,7 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
             let in_service = in_service.as_ref().map_or_default(ToString::to_string);
             vec![("roundId", id.to_string()), ("inService", in_service)]
         }
-        Rejection::RoundSpecDiffers { id, fields } => {
+        Rejection::RoundSpecDiffers { id, fields } | Rejection::OptionLeftToNodes { id, fields } => {
             vec![("roundId", id.to_string()), ("fields", fields.join(","))]
         }
         Rejection::RoundTooLarge { id, bytes, limit } | Rejection::MemoryBudgetExceeded { id, bytes, limit } => {

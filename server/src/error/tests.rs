@@ -27,6 +27,7 @@ fn samples() -> Vec<ApiError> {
         Rejection::RoundClosed { id: id(), phase },
         Rejection::RoundIdRetired { id: id() },
         Rejection::RoundSpecDiffers { id: id(), fields: vec!["max_pairs", "workers"] },
+        Rejection::OptionLeftToNodes { id: id(), fields: vec!["expected_lookups"] },
         Rejection::RoundNotReady { id: id(), phase },
         Rejection::SeriesMixed { series: "daily".to_owned(), is_hashed: true },
         Rejection::ListReplaced { id: id(), in_service: None },

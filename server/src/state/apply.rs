@@ -246,12 +246,8 @@ impl State {
         changes: &mut Changes,
     ) -> Result<Reply, Rejection> {
         if let Some(round) = self.round_by_id(&id) {
-            let fields = round.spec().differences(&spec);
-            return if fields.is_empty() {
-                Ok(Reply::Round { uid: round.uid() })
-            } else {
-                Err(Rejection::RoundSpecDiffers { id, fields })
-            };
+            round.spec().check_repeated_start(&id, &spec)?;
+            return Ok(Reply::Round { uid: round.uid() });
         }
         if self.has_round(uid) {
             return Err(Rejection::RoundIdRetired { id });

@@ -136,6 +136,13 @@ pub enum Rejection {
     /// The round was started with a different spec.
     #[error("round {id} was already started with a different {}", in_words(fields))]
     RoundSpecDiffers { id: RoundId, fields: Vec<&'static str> },
+    /// A start states options that the round's first start has left to the nodes.
+    #[error(
+        "round {id} was already started without {}, so the nodes choose its layout; give every worker the same options, and \
+         the round a new name",
+        fields.join(" and ")
+    )]
+    OptionLeftToNodes { id: RoundId, fields: Vec<&'static str> },
     /// The round has no agreed encoding.
     #[error("round {id} is {phase}, not ready")]
     RoundNotReady { id: RoundId, phase: PhaseName },

@@ -7,8 +7,8 @@ use silhouette_okvs::{RowLayout, ValueLayout};
 use silhouette_proto::{RowType, v1};
 use silhouette_tls::Grant;
 
-use super::{Limits, limits::how_to_raise, outcome::FieldViolation};
-use crate::ids::{RoundUid, WorkerName};
+use super::{Limits, Rejection, limits::how_to_raise, outcome::FieldViolation};
+use crate::ids::{RoundId, RoundUid, WorkerName};
 
 /// Which workers must have published before the round is sealed automatically.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -267,6 +267,23 @@ impl RoundSpec {
         self.omissions.unwrap_or_else(|| Omissions { length: self.chooses_length(), lookups: self.chooses_hint() })
     }
 
+    /// Rejects a further start of the round that has this spec, unless the round honours every option of that start.
+    pub fn check_repeated_start(&self, id: &RoundId, requested: &Self) -> Result<(), Rejection> {
+        let fields = self.differences(requested);
+        if !fields.is_empty() {
+            return Err(Rejection::RoundSpecDiffers { id: id.clone(), fields });
+        }
+        // Members of 0.10 accept a logged start that states a default, so all must, unless it is marked.
+        let Some(omissions) = requested.omissions else { return Ok(()) };
+        let dropped = [
+            ("max_value_bytes", self.chooses_length() && !omissions.length),
+            ("expected_lookups", self.chooses_hint() && !omissions.lookups),
+        ];
+        let fields: Vec<_> =
+            dropped.into_iter().filter_map(|(field, is_dropped)| is_dropped.then_some(field)).collect();
+        if fields.is_empty() { Ok(()) } else { Err(Rejection::OptionLeftToNodes { id: id.clone(), fields }) }
+    }
+
     /// The fields in which two specs differ, by their names in the protocol.
     pub fn differences(&self, other: &Self) -> Vec<&'static str> {
         // Every field is named, so that a new option does not compile until it is handled here.
@@ -288,7 +305,7 @@ impl RoundSpec {
             plain,
             hashed,
             seed_of,
-            // An option that is left out equals its default, and the first start decides whether the nodes choose it.
+            // An option that is left out equals its default. `check_repeated_start` looks at those that are stated.
             choices: _,
             starter_grants: _,
             omissions: _,

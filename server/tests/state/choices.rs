@@ -6,7 +6,7 @@ use silhouette_server::{
     ids::{Digest, MemberId},
     state::{
         Choices, Command, EncodingParameters, ExpectedPhase, ExpectedWorkers, LATEST_VERSION, Limits, MemberRecord,
-        OnDeadline, PhaseName, Rejection, Reply, RoundSpec,
+        Omissions, OnDeadline, PhaseName, Rejection, Reply, RoundSpec,
     },
 };
 
@@ -93,6 +93,16 @@ fn with_a_bound_the_parameters_do_not_depend_on_the_number_of_pairs() {
         plan(&machine)
     });
     assert_eq!(parameters[0], parameters[1]);
+}
+
+#[test]
+fn a_logged_start_that_states_what_the_nodes_choose_is_rejected_only_if_it_is_marked() {
+    let mut machine = with_round(flagless(2));
+    let unmarked = RoundSpec { choices: Some(Choices::default()), ..flagless(2) };
+    let marked = RoundSpec { omissions: Some(Omissions::default()), ..unmarked.clone() };
+    assert_eq!(machine.unchanged(|machine| machine.start(1, unmarked)), Ok(Reply::Round { uid: uid(1) }));
+    let refusal = Rejection::OptionLeftToNodes { id: round_id(1), fields: vec!["max_value_bytes", "expected_lookups"] };
+    assert_eq!(machine.unchanged(|machine| machine.start(1, marked)), Err(refusal));
 }
 
 #[test]

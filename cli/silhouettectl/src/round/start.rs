@@ -146,7 +146,9 @@ fn is_same_round(asked: &RoundSpec, started: &RoundSpec) -> bool {
         spec.expected_lookups.get_or_insert(RoundSpec::DEFAULT_EXPECTED_LOOKUPS);
         spec
     };
-    with_defaults(asked) == with_defaults(started)
+    let is_dropped = started.leaves_length_to_nodes() && asked.value_length.is_some()
+        || started.expected_lookups.is_none() && asked.expected_lookups.is_some();
+    !is_dropped && with_defaults(asked) == with_defaults(started)
 }
 
 impl FromStr for ExpectedWorkers {

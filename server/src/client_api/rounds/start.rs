@@ -179,19 +179,16 @@ impl Starts {
         caller: &Caller,
         request: &v1::StartRoundRequest,
     ) -> Result<Decision, ApiError> {
-        // A start that is repeated after the limits have changed still means the same round.
+        // A start that is repeated after the limits have changed still means the same round. It is not logged, so it keeps its
+        // mark at any cluster version.
         let existing =
             request.round_id.parse().ok().filter(|id| caller.may_see(id)).and_then(|id| state.round_by_id(&id));
         let repeated = existing.and_then(|round| StartRequest::read(request, state.limits_of(round)).ok());
         let StartRequest { id, mut spec } = repeated.map_or_else(|| StartRequest::for_new_round(request, state), Ok)?;
         caller.check_round_id(&id)?;
         if let Some(round) = existing {
-            let fields = round.spec().differences(&spec);
-            return if fields.is_empty() {
-                Ok(Decision::Exists(round.uid()))
-            } else {
-                Err(Rejection::RoundSpecDiffers { id, fields }.into())
-            };
+            round.spec().check_repeated_start(&id, &spec)?;
+            return Ok(Decision::Exists(round.uid()));
         }
         let check = |spec: &RoundSpec| {
             // Nothing is reserved for further parts, so the log does not need them.

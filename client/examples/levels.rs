@@ -14,7 +14,7 @@ async fn exchange(
     neighbours: &[&str],
 ) -> Result<Vec<Option<u64>>, Error> {
     // Every worker asks for the round: the first one starts it, the others get the same one.
-    let spec = RoundSpec::for_workers(2).values_of(8).expected_lookups(LOOKUPS);
+    let spec = RoundSpec::for_workers(2).values_of(8);
     let round = client.start_round("levels-1", &spec).await?;
 
     // Keys and values are bytes. Publishing the same pairs again changes nothing, so a worker may crash and start over.

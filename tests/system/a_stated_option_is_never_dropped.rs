@@ -2,7 +2,11 @@
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::RoundSpec;
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, rounds::numbered_pairs};
+use silhouette_harness::{
+    cluster::Cluster,
+    configuration::Configuration,
+    rounds::{SMALL_ROUND_PAIRS, numbered_pairs},
+};
 use silhouette_proto::{LATEST_VERSION, MINIMUM_VERSION, v1};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -58,6 +62,31 @@ async fn a_dry_run_refuses_the_same_starts_as_the_node() -> Result<()> {
             let dry = control.run(&[&start, second, &["--dry-run"]].concat()).await?;
             ensure!(dry.code == real.code, "{second:?} after {first:?}: {dry:?}, but {real:?}");
         }
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_line_names_the_kind_of_hint_and_the_cost_of_a_full_one() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let (control, client) = (cluster.control(), cluster.client()?);
+    for (id, flags, warns, stated, encoded) in [
+        ("default", &[][..], false, "chosen by the nodes", "small"),
+        ("large", &["--expected-lookups=6"], true, "full", "full"),
+        ("both", &["--expected-lookups=6", "--small-hint"], false, "small", "small"),
+        ("few", &["--expected-lookups=6", "--max-pairs=16384"], false, "full", "full"),
+    ] {
+        let started = control.run(&[&["round", "start", id, "--workers=1"], flags].concat()).await?;
+        ensure!(started.code == 0 && started.stderr.contains("--small-hint") == warns, "{id}: {started:?}");
+        let round = client.get_round(id).await?;
+        let pairs = if round.spec.max_pairs.is_some() { 1 } else { SMALL_ROUND_PAIRS + 1 };
+        client.publish(round.uid, "w0", numbered_pairs(0..pairs)).await?;
+        client.wait(round.uid).await?;
+        let described = control.run(&["round", "describe", id]).await?.stdout;
+        let hints = described.lines().filter_map(|line| line.trim().strip_prefix("Hint:")?.trim().split(',').next());
+        assert_eq!(hints.collect::<Vec<_>>(), [stated, encoded], "{described}");
+        assert_eq!(control.json(&["round", "describe", id]).await?["retrieval"]["smallHint"], encoded == "small");
     }
     cluster.passed();
     Ok(())

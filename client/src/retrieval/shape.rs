@@ -1,7 +1,7 @@
 //! A round's public description, in the types of this library.
 
 use silhouette_lookup::{Description, Inconsistency};
-use silhouette_pir::okvs::RowLayout;
+use silhouette_pir::{HintSize, okvs::RowLayout};
 use silhouette_proto::v1;
 
 use crate::{
@@ -126,6 +126,11 @@ impl Shape {
     /// Size of the hint in bytes. It is fetched once before the first query.
     pub fn hint_bytes(&self) -> u64 {
         self.table().map_or(0, |table| table.plan.hint_bytes())
+    }
+
+    /// Whether the hint is [small](crate::RoundSpec::small_hint), because the spec says so or the nodes have chosen it.
+    pub fn has_small_hint(&self) -> bool {
+        self.table().is_some_and(|table| table.plan.hint_size() == HintSize::Small)
     }
 
     /// Size of the encoding in bytes.

@@ -59,7 +59,8 @@ class RoundSpec:
     """How many keys a client looks up at a time. Lookups are padded to a multiple of this number.
 
     If it is left out, it is 6, and the nodes choose a small hint for more than 16,384 pairs. With 6, `get` sends a
-    single query.
+    single query. Giving it selects the full hint, unless `small_hint` is set: in a million pairs, a client's first
+    lookup then transfers 6 to 13 times as much.
     """
 
     downloads: Literal["allowed", "forbidden"] = "allowed"

@@ -52,6 +52,7 @@ struct RetrievalDocument {
     query_bytes: u64,
     answer_bytes: u64,
     hint_bytes: u64,
+    small_hint: bool,
     encoding_bytes: u64,
     hint_digest: String,
 }
@@ -66,6 +67,7 @@ impl From<Shape> for RetrievalDocument {
             query_bytes: shape.query_bytes(),
             answer_bytes: shape.answer_bytes(),
             hint_bytes: shape.hint_bytes(),
+            small_hint: shape.has_small_hint(),
             encoding_bytes: shape.encoding_bytes(),
             hint_digest: shape.hint_digest().to_string(),
         }
@@ -80,7 +82,8 @@ impl RetrievalDocument {
         fields.add_below("Band", &format!("{} rows", self.band_width));
         fields.add_below("Query", &BinaryBytes(self.query_bytes));
         fields.add_below("Answer", &BinaryBytes(self.answer_bytes));
-        fields.add_below("Hint", &format!("{}, once", BinaryBytes(self.hint_bytes)));
+        let kind = if self.small_hint { "small" } else { "full" };
+        fields.add_below("Hint", &format!("{kind}, {}, once", BinaryBytes(self.hint_bytes)));
         fields.add_below("Download", &BinaryBytes(self.encoding_bytes));
     }
 }
@@ -115,11 +118,11 @@ impl Description {
         fields.add_below("Expected lookups", &or_none(spec.expected_lookups));
         fields.add_below("Downloads", &downloads(spec.downloads));
         fields.add_below("Absent keys", &absent_keys(spec.absent_keys));
-        if spec.small_hint {
-            fields.add_below("Small hint", &"yes");
-        }
-        if spec.plain {
-            fields.add_below("Plain", &"yes; readers see all keys");
+        match spec.expected_lookups {
+            _ if spec.plain => fields.add_below("Plain", &"yes; readers see all keys"),
+            _ if spec.small_hint => fields.add_below("Hint", &"small"),
+            Some(_) => fields.add_below("Hint", &"full"),
+            None => fields.add_below("Hint", &"chosen by the nodes"),
         }
         if spec.hashed {
             fields.add_below("Hashed", &"yes; each pair is a bucket of entries");
@@ -220,6 +223,7 @@ mod tests {
             query_bytes: 4_096,
             answer_bytes: 1_536,
             hint_bytes: 2 << 20,
+            small_hint: false,
             encoding_bytes: 700,
             hint_digest: String::new(),
         };
@@ -232,7 +236,7 @@ Retrieval:
   Band:             128 rows
   Query:            4.00 KiB
   Answer:           1.50 KiB
-  Hint:             2.00 MiB, once
+  Hint:             full, 2.00 MiB, once
   Download:         700 B
 ";
         assert_eq!(fields.into_text(), expected);

@@ -19,8 +19,7 @@ use crate::{
 #[command(before_help = "\
 Examples:
   silhouettectl round start levels-1 --workers 8
-  silhouettectl round start levels-2 --workers alice,bob --value-type f64 \\
-    --expected-lookups 40
+  silhouettectl round start levels-2 --workers alice,bob --value-type f64
   silhouettectl round start levels-3 --workers 8 --max-pairs 1000 \\
     --deadline 10m --on-deadline seal
   silhouettectl round start levels-4 --workers 8 --dry-run")]
@@ -60,7 +59,7 @@ pub(crate) struct Start {
     /// Cluster time for which a Ready round is kept, such as 7d; with `never`, it does not expire [default: normally 24h]
     #[arg(long, value_name = "DURATION", value_parser = retention)]
     retention: Option<Duration>,
-    /// Typical number of keys per client; lookups are padded to a multiple of it [default: 6, and the nodes choose the hint]
+    /// Pads lookups to a multiple of this number. It also selects the full hint, unless you add --small-hint: in a million pairs, a first lookup then transfers 6 to 13 times as much [default: 6, and the nodes choose the hint]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     expected_lookups: Option<u32>,
     /// Whether clients may download the whole masked encoding
@@ -136,6 +135,12 @@ pub(crate) fn retention(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// Whether the round may be large, and has a full hint only because it states its expected lookups.
+fn has_costly_hint(spec: &RoundSpec) -> bool {
+    let may_be_large = spec.max_pairs.is_none_or(|pairs| pairs > RoundSpec::SMALL_ROUND_PAIRS);
+    may_be_large && spec.expected_lookups.is_some() && !spec.small_hint
+}
+
 /// Whether nodes return a round that was `started` with one spec to a worker who asks for another.
 fn is_same_round(asked: &RoundSpec, started: &RoundSpec) -> bool {
     let with_defaults = |spec: &RoundSpec| {
@@ -175,6 +180,13 @@ impl Start {
     /// Starts the round unless it was already started with the same spec.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let spec = self.spec()?;
+        if has_costly_hint(&spec) {
+            session.terminal.warn(&[format!(
+                "--expected-lookups selects the full hint: above {} pairs, a reader's first lookup transfers several times as \
+                 much as with --small-hint, which assumes circular security",
+                RoundSpec::SMALL_ROUND_PAIRS
+            )]);
+        }
         let client = session.client()?;
         let known = match client.get_round(self.id.as_str()).await {
             Ok(round) => Some(round),

@@ -12,7 +12,7 @@ use std::{
 
 pub use builder::ClientBuilder;
 use silhouette_proto::{
-    MINIMUM_VERSION,
+    MARKS_VERSION, MINIMUM_VERSION,
     v1::{
         DeleteRoundRequest, GetRoundRequest, ListRoundsRequest, SealRoundRequest, StartRoundRequest,
         StartRoundResponse, get_round_request,
@@ -70,8 +70,6 @@ pub(crate) struct Listing {
     pub(crate) limits: Limits,
     /// The node's clock, in whole seconds, unless a proxy has removed the header `date`.
     pub(crate) date: Option<SystemTime>,
-    /// The cluster's version; 0 if it is below [`MINIMUM_VERSION`], and the node is too old to raise it by itself.
-    cluster_version: u32,
 }
 
 /// How a new round relates to the other parts of its list.
@@ -182,11 +180,13 @@ impl Client {
     /// Starts a round, or returns it as it is if it was already started with the same spec. Every worker may call this.
     ///
     /// # Errors
-    /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id and another spec exists,
+    /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id exists, and has another spec or leaves a length or
+    /// hint to the nodes that this one states,
     /// `ROUND_ID_RETIRED` if the id was in use within the last 24 hours, and `MEMORY_BUDGET_EXCEEDED`,
     /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. If other rounds are
     /// about to make room, the call waits in line instead. That counts as progress, so the client's timeout does not end it.
-    /// [`Error::Precondition`] with `UNIMPLEMENTED` if the nodes are too old, and must be updated first.
+    /// [`Error::Precondition`] with `UNIMPLEMENTED` if the nodes are too old, and must be updated first. [`Error::Refused`] with
+    /// `VERSION_UNSUPPORTED` if the spec has a row type, and the cluster has yet to raise its version to 9.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
         self.start_part(id.into(), spec, PartOptions::default()).await
     }
@@ -197,7 +197,6 @@ impl Client {
         if let (Some(spec), Some(uid)) = (&mut request.spec, options.seed_of) {
             spec.seed_of_uid = uid.to_string();
         }
-        self.check_before_start().await?;
         let ask = |connection| {
             let request = request.clone();
             async move { rounds(connection).start_round(request).await }
@@ -214,18 +213,17 @@ impl Client {
         Ok(StartRoundRequest { round_id, spec: Some(spec.to_wire()), only_worker, ..Default::default() })
     }
 
-    /// Fails if the nodes are too old to start a round. It asks them only if the cluster was seen below the minimum version.
-    pub(crate) async fn check_before_start(&self) -> Result<(), Error> {
-        if self.network.is_outdated() {
-            Box::pin(self.listing_before_start()).await?;
-        }
-        Ok(())
-    }
-
-    /// Reads a round that was started. A client that has made no call before learns only here that the nodes are too old.
+    /// Reads a round that was started, unless its nodes are so old that they silently drop the options that they do not know.
     pub(crate) fn started(&self, response: StartRoundResponse, spec: &RoundSpec) -> Result<Round, Error> {
-        if let Some(round) = response.round.as_ref().filter(|round| round.cluster_version < MINIMUM_VERSION) {
-            return Err(nodes_too_old(&format!("round {} may lack options and is not used", round.round_id)));
+        let needed = if spec.row_type.is_some() { MARKS_VERSION } else { MINIMUM_VERSION };
+        if let Some(round) = response.round.as_ref().filter(|round| round.cluster_version < needed) {
+            let problem = format!(
+                "the cluster is below version {needed}, so round {} may lack options and is not used; update all nodes to \
+                 Silhouette {}, and run `silhouettectl cluster upgrade`",
+                round.round_id,
+                env!("CARGO_PKG_VERSION")
+            );
+            return Err(Error::precondition(Reason::Unimplemented, problem));
         }
         let round = Round::from_response(response.round)?;
         self.cache.note_started(round.uid, spec.expected_lookups);
@@ -351,13 +349,7 @@ impl Client {
         Ok(self.listing().await?.limits)
     }
 
-    /// The listing on which a new round is based. Fails if the nodes are too old to start one.
-    pub(crate) async fn listing_before_start(&self) -> Result<Listing, Error> {
-        let listing = self.listing().await?;
-        if listing.cluster_version == 0 { Err(nodes_too_old("no round was started")) } else { Ok(listing) }
-    }
-
-    async fn listing(&self) -> Result<Listing, Error> {
+    pub(crate) async fn listing(&self) -> Result<Listing, Error> {
         let mut listed = Vec::new();
         let mut page_token = String::new();
         loop {
@@ -378,7 +370,7 @@ impl Client {
             }
             if page.next_page_token.is_empty() {
                 let limits = page.limits.into_iter().collect();
-                return Ok(Listing { rounds: listed, limits, date, cluster_version: page.cluster_version });
+                return Ok(Listing { rounds: listed, limits, date });
             }
             page_token = page.next_page_token;
         }
@@ -488,14 +480,4 @@ impl Client {
     pub async fn shape(&self, round: impl Into<RoundName>) -> Result<Shape, Error> {
         Ok(with_request_id(self.source().describe(&round.into())).await?.latest_shape())
     }
-}
-
-/// The refusal to use a cluster whose nodes would silently drop the options that they do not know.
-fn nodes_too_old(outcome: &str) -> Error {
-    let problem = format!(
-        "the cluster is below version {MINIMUM_VERSION} and its nodes run an earlier release, so {outcome}; update all nodes to \
-         Silhouette {}, which raises the version by itself",
-        env!("CARGO_PKG_VERSION")
-    );
-    Error::precondition(Reason::Unimplemented, problem)
 }

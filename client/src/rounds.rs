@@ -9,7 +9,7 @@ use bytes::Bytes;
 use silhouette_lists::Manifest;
 use silhouette_proto::v1;
 pub use spec::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundSpec, ValueLength, ValueType, Workers};
-pub(crate) use spec::{downloads_from_wire, value_type_from_wire, value_type_to_wire};
+pub(crate) use spec::{downloads_from_wire, row_type_from_wire, value_type_from_wire, value_type_to_wire};
 
 use crate::{Digest, Error, HashedList, MemberId, RoundUid};
 
@@ -95,7 +95,7 @@ pub struct Round {
     pub id: String,
     /// Distinguishes the round from earlier ones with the same id.
     pub uid: RoundUid,
-    /// Its spec, with defaults filled in. Its [`Shape`](crate::Shape) has what the nodes have chosen.
+    /// Its spec, with the cluster's default retention filled in. Its [`Shape`](crate::Shape) has what the nodes have chosen.
     pub spec: RoundSpec,
     /// Its phase.
     pub phase: Phase,

@@ -220,8 +220,8 @@ def test_rows_of_numbers_go_in_and_out(client: Client) -> None:
     found = client.get_array(client.wait(round), [["x", "y"], ["z", 7]])
     assert (found.dtype, found.shape, found[0, 0].tobytes()) == (np.float32, (2, 2, 3), rows[0].tobytes())
     assert found.reshape(4, 3)[1:].tolist() == [[None] * 3, [4, 5, 6], [7, 8, 9]]
-    assert client.get_array("rows", ["z"], row).tolist() == [[4, 5, 6]]
-    for name, dtype in [("rows", None), ("rows", np.dtype((np.float64, 3))), (round, np.dtype((np.int32, 3)))]:
+    assert [client.get_array("rows", ["z"], dtype).tolist() for dtype in (row, None)] == [[[4, 5, 6]]] * 2
+    for name, dtype in [("rows", np.dtype((np.float64, 3))), (round, np.dtype((np.int32, 3)))]:
         with pytest.raises((TypeError, ValueError), match="rows"):
             client.get_array(name, ["z"], dtype)
 
@@ -381,22 +381,21 @@ def test_both_kinds_of_clients_have_the_same_methods(kinds: tuple[type, type]) -
 
 
 @pytest.mark.filterwarnings("error")
-@pytest.mark.parametrize("compare", [False, True])
-def test_a_restart_succeeds_and_a_second_run_fails(client: Client, compare: bool) -> None:
-    round = client.start_round(f"compared-{compare}", RoundSpec(workers=1, value_type=int))
+def test_a_restart_succeeds_and_a_second_run_fails(client: Client) -> None:
+    round = client.start_round("compared", RoundSpec(workers=1, value_type=int))
     client.publish(round, "w0", {"k": 1, "l": 2})
     client.wait(round)
-    assert client.publish(round, "w0", {"l": 2, "k": 1}, compare=compare) == Published(pairs=2, already=True)
+    assert client.publish(round, "w0", {"l": 2, "k": 1}) == Published(pairs=2, already=True)
     for keys, values in [(["k", "l"], [1, 3]), (["k"], [1])]:
         with pytest.raises(RefusedError, match="give its rounds new names") as refused:
-            client.publish_array(round, "w0", keys, values, compare=compare)
+            client.publish_array(round, "w0", keys, values)
         assert refused.value.reason == "PUBLICATION_DIFFERS"
 
 
 def test_values_may_be_long_only_if_their_length_is_left_out(client: Client) -> None:
     left_out = RoundSpec(workers=1, retention=600.0)
     stated = RoundSpec(workers=1, retention=600.0, max_value_bytes=64, expected_lookups=6)
-    assert left_out == stated
+    assert (left_out.max_value_bytes, left_out.expected_lookups) == (None, None)
     round = client.start_round("length-left-out", pickle.loads(pickle.dumps(left_out)))
     assert round.spec == left_out
     client.publish(round, "w0", {"k": b"v" * 1024})

@@ -115,17 +115,12 @@ impl Opened {
 
     /// Starts the nodes that do not run, and waits until the cluster has raised its version and every node has converted its files.
     pub(crate) async fn start(&mut self) -> Result<()> {
-        self.start_at(MINIMUM_VERSION).await
-    }
-
-    /// The same for a cluster that is to have this version.
-    async fn start_at(&mut self, version: u32) -> Result<()> {
         for index in 0..3 {
             if !self.cluster.node(index).is_up() {
                 self.cluster.node_mut(index).start().await?;
             }
         }
-        self.cluster.reaches_version(version).await?;
+        self.cluster.reaches_version(MINIMUM_VERSION).await?;
         self.cluster.settled().await?;
         for node in self.cluster.nodes() {
             converted(node.data()).await?;
@@ -142,7 +137,13 @@ impl Opened {
 
     /// Checks that every round is as the release listed it in `rounds.json`.
     async fn has_the_listed_rounds(&self) -> Result<()> {
-        let found = self.cluster.control().json(&["round", "list"]).await?;
+        let mut found = self.cluster.control().json(&["round", "list"]).await?;
+        // The releases listed the default where the number was left out.
+        for round in found.as_array_mut().into_iter().flatten() {
+            if round["spec"]["expectedLookups"].is_null() {
+                round["spec"]["expectedLookups"] = RoundSpec::DEFAULT_EXPECTED_LOOKUPS.into();
+            }
+        }
         let expected: Vec<Value> = serde_json::from_slice(&fs::read(self.files.join("rounds.json"))?)?;
         assert_eq!(found.as_array().map(Vec::len), Some(expected.len()));
         for (index, round) in expected.iter().enumerate() {

@@ -1,12 +1,12 @@
 //! A round's public description, in the types of this library.
 
 use silhouette_lookup::{Description, Inconsistency};
-use silhouette_pir::okvs::RowLayout;
+use silhouette_pir::{HintSize, okvs::RowLayout};
 use silhouette_proto::v1;
 
 use crate::{
-    AbsentKeys, Digest, Downloads, Error, RoundUid, ValueLength, ValueType,
-    rounds::{downloads_from_wire, read_uid, value_type_from_wire},
+    AbsentKeys, Digest, Downloads, Error, RoundUid, RowType, ValueLength, ValueType,
+    rounds::{downloads_from_wire, read_uid, row_type_from_wire, value_type_from_wire},
 };
 
 /// Converts an error of the core. A `From` implementation would make the core a part of this library's public API.
@@ -22,6 +22,7 @@ pub struct Shape {
     uid: RoundUid,
     value_length: ValueLength,
     value_type: Option<ValueType>,
+    row_type: Option<RowType>,
     encoding_bytes: u64,
     encoding_digest: Digest,
     downloads: Downloads,
@@ -42,6 +43,7 @@ impl Shape {
                 None => return Err(Error::inconsistent(OBJECT, "it does not give the length of values")),
             },
             value_type: value_type_from_wire(shape.value_type),
+            row_type: row_type_from_wire(shape.row_type.as_ref()),
             encoding_bytes: shape.encoding_bytes,
             encoding_digest: Digest::read(&shape.encoding_digest, OBJECT)?,
             downloads: downloads_from_wire(shape.downloads),
@@ -93,6 +95,11 @@ impl Shape {
         self.value_type
     }
 
+    /// Type of the rows of numbers, if the round records one.
+    pub const fn row_type(&self) -> Option<RowType> {
+        self.row_type
+    }
+
     /// Result of looking up an absent key.
     pub const fn absent_keys(&self) -> AbsentKeys {
         match &self.table {
@@ -119,6 +126,11 @@ impl Shape {
     /// Size of the hint in bytes. It is fetched once before the first query.
     pub fn hint_bytes(&self) -> u64 {
         self.table().map_or(0, |table| table.plan.hint_bytes())
+    }
+
+    /// Whether the hint is [small](crate::RoundSpec::small_hint), because the spec says so or the nodes have chosen it.
+    pub fn has_small_hint(&self) -> bool {
+        self.table().is_some_and(|table| table.plan.hint_size() == HintSize::Small)
     }
 
     /// Size of the encoding in bytes.
@@ -205,6 +217,7 @@ pub(super) mod tests {
             hint_bytes: plan.hint_bytes(),
             absent_keys: v1::AbsentKeys::Reported.into(),
             value_type: v1::ValueType::Unspecified.into(),
+            row_type: None,
             small_hint: false,
             plain: false,
             hashed: false,

@@ -96,7 +96,9 @@ class SigningKey:
 class Draft:
     @staticmethod
     def begin(kind: KeyKind, value_type: TypeName | None, roles: list[dict[str, Any]]) -> tuple[Draft, list[int]]: ...
-    def read(self, blocks: Iterator[bytes], size: int, file_name: str, column: str | None, progress: Progress) -> Future[Draft]: ...
+    def read(
+        self, blocks: Iterator[bytes], size: int, file_name: str, column: str | None, progress: Progress
+    ) -> Future[Draft]: ...
     def collect(self, items: Iterable[Any]) -> Draft: ...
     def finish(self, progress: Progress) -> Future[Entries]: ...
 
@@ -106,7 +108,7 @@ class Entries:
 
 type _PublishedList = tuple[Round, int, list[tuple[int, str | None]], str]
 type _Edition = tuple[str, bool, bool, HashedList | None]
-type _Values = tuple[list[Any], TypeName | None]
+type _Values = tuple[list[Any], StoredType | None]
 type _SeriesValues = tuple[_Edition, _Values, list[bytes | None]]
 type _CheckedKeys = tuple[_Edition, _Values, list[bytes | None], list[str | None]]
 

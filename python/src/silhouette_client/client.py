@@ -12,7 +12,7 @@ from ._native import Progress
 from ._progress import result, result_shown
 from ._settings import ConnectionOptions
 from ._values import Array, Key, ListedKeyT, Pairs, Value, ValueT
-from .rounds import Published, Round, RoundSpec, row_type, with_row_type
+from .rounds import Published, Round, RoundSpec, with_row_type
 from .series import Omitted, PublicKeys, Series, public_keys
 
 
@@ -74,7 +74,6 @@ class Client(Connection):
         pairs: Pairs,
         *,
         value_type: type[Value] | None = None,
-        compare: bool = False,
     ) -> Published:
         """Publishes all of one worker's key-value pairs to a round. `pairs` may be empty.
 
@@ -87,7 +86,6 @@ class Client(Connection):
             worker: The worker's name.
             pairs: A dictionary, a `pandas.Series`, or `(key, value)` tuples. Numbers need a round with a `value_type`.
             value_type: The type to convert numbers to. With `float`, the value 3 is published as 3.0.
-            compare: Has no effect, since nodes always compare a repeated publication with the first one.
 
         >>> with connect() as client:
         ...     ranks = client.start_round("ranks-1", RoundSpec(workers=1, value_type=float))
@@ -98,12 +96,11 @@ class Client(Connection):
         call = self._publish(round, worker, pairs, value_type, progress)
         return result_shown(call, progress, "publishing")
 
-    def publish_array(
-        self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike, *, compare: bool = False
-    ) -> Published:
+    def publish_array(self, round: Round | str, worker: str, keys: npt.ArrayLike, values: npt.ArrayLike) -> Published:
         """Like `publish`, but takes an array of keys and an array of numbers. Masked elements are left out.
 
         With a further axis, the values are a row for each key. A row is left out if any of its numbers is masked.
+        Rows are converted to the round's type, and refused if that would change a number.
 
         >>> import numpy as np
         >>> with connect() as client:
@@ -114,6 +111,7 @@ class Client(Connection):
          [-- --]]
         """
         progress = Progress()
+        round = self.get_round(round) if isinstance(round, str) else round
         call = self._publish_array(round, worker, keys, values, progress)
         return result_shown(call, progress, "publishing")
 
@@ -209,8 +207,7 @@ class Client(Connection):
     ) -> Array:
         """Looks up an array of keys, and returns an array of the same shape in which absent keys are masked.
 
-        Without `dtype`, the values have the type that the round records. Rows add their axes to the result. They
-        need a `dtype` such as `np.dtype((np.float32, 16))`, unless `round` stems from `start_round`.
+        Without `dtype`, the values have the type that the round records. Rows add their axes to the result.
 
         >>> import numpy as np
         >>> with connect() as client:
@@ -224,7 +221,6 @@ class Client(Connection):
         30
         """
         progress = Progress()
-        dtype = row_type(round) if dtype is None else dtype
         call = self._get_array(round, keys, dtype, exactly, mode, progress)
         return _values.masked(self._with_warnings(result_shown(call, progress, "looking up")), keys, dtype)
 

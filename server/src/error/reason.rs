@@ -62,7 +62,7 @@ impl ApiError {
             Self::ChangeInFlight { .. } => Reason::ChangeInFlight,
             Self::MemberActive { .. } => Reason::MemberActive,
             Self::NotAnotherVoter { .. } => Reason::MemberNotFound,
-            Self::VersionUnsupported { .. } => Reason::VersionUnsupported,
+            Self::VersionUnsupported { .. } | Self::RowTypeNeedsUpgrade => Reason::VersionUnsupported,
             Self::MemberUnreachable { .. } => Reason::MemberUnreachable,
         }
     }
@@ -73,7 +73,7 @@ const fn of_rejection(rejection: &Rejection) -> Reason {
         Rejection::RoundNotFound { .. } => Reason::RoundNotFound,
         Rejection::RoundClosed { .. } => Reason::RoundClosed,
         Rejection::RoundIdRetired { .. } => Reason::RoundIdRetired,
-        Rejection::RoundSpecDiffers { .. } => Reason::RoundSpecDiffers,
+        Rejection::RoundSpecDiffers { .. } | Rejection::OptionLeftToNodes { .. } => Reason::RoundSpecDiffers,
         Rejection::RoundNotReady { .. } => Reason::RoundNotReady,
         Rejection::SeriesMixed { .. } => Reason::SeriesMixed,
         Rejection::ListReplaced { .. } | Rejection::RollbackOutdated { .. } => Reason::ListReplaced,

@@ -3,6 +3,7 @@
 use std::{collections::HashMap, iter, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use silhouette_proto::MARKS_VERSION;
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt};
 
@@ -51,9 +52,7 @@ impl ApiError {
             }
             Self::RoundNotReady { id, phase } => vec![("roundId", id.to_string()), ("phase", phase.to_string())],
             Self::RoundFailed { id, why } => vec![("roundId", id.to_string()), ("why", why.clone())],
-            Self::RoundNotHeld { id, holders } => {
-                vec![("roundId", id.to_string()), ("holders", holders.join(","))]
-            }
+            Self::RoundNotHeld { id, holders } => vec![("roundId", id.to_string()), ("holders", holders.join(","))],
             Self::QueryMalformed { id, expected, found } => vec![
                 ("roundId", id.to_string()),
                 ("expectedBytes", expected.to_string()),
@@ -131,6 +130,7 @@ impl ApiError {
             Self::VersionUnsupported { member, version } => {
                 vec![("memberId", member.to_string()), ("version", version.to_string())]
             }
+            Self::RowTypeNeedsUpgrade => vec![("version", MARKS_VERSION.to_string())],
             Self::MemberUnreachable { member, why } => vec![("memberId", member.to_string()), ("why", why.clone())],
             Self::WrongInstance { ours } => vec![("instanceId", ours.to_string())],
         }
@@ -182,7 +182,7 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
             let in_service = in_service.as_ref().map_or_default(ToString::to_string);
             vec![("roundId", id.to_string()), ("inService", in_service)]
         }
-        Rejection::RoundSpecDiffers { id, fields } => {
+        Rejection::RoundSpecDiffers { id, fields } | Rejection::OptionLeftToNodes { id, fields } => {
             vec![("roundId", id.to_string()), ("fields", fields.join(","))]
         }
         Rejection::RoundTooLarge { id, bytes, limit } | Rejection::MemoryBudgetExceeded { id, bytes, limit } => {

@@ -27,6 +27,7 @@ fn samples() -> Vec<ApiError> {
         Rejection::RoundClosed { id: id(), phase },
         Rejection::RoundIdRetired { id: id() },
         Rejection::RoundSpecDiffers { id: id(), fields: vec!["max_pairs", "workers"] },
+        Rejection::OptionLeftToNodes { id: id(), fields: vec!["expected_lookups"] },
         Rejection::RoundNotReady { id: id(), phase },
         Rejection::SeriesMixed { series: "daily".to_owned(), is_hashed: true },
         Rejection::ListReplaced { id: id(), in_service: None },
@@ -108,6 +109,7 @@ fn samples() -> Vec<ApiError> {
         ApiError::MemberActive { member, silence: Duration::from_millis(1_200) },
         ApiError::NotAnotherVoter { member },
         ApiError::VersionUnsupported { member, version: 2 },
+        ApiError::RowTypeNeedsUpgrade,
         ApiError::MemberUnreachable { member, why: "connection refused".to_owned() },
     ];
     let limits = NodeLimit::ALL.map(|limit| ApiError::LimitReached { limit, allowed: 7 });

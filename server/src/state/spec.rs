@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use silhouette_okvs::{RowLayout, ValueLayout};
-use silhouette_proto::v1;
+use silhouette_proto::{RowType, v1};
 use silhouette_tls::Grant;
 
-use super::{Limits, limits::how_to_raise, outcome::FieldViolation};
-use crate::ids::{RoundUid, WorkerName};
+use super::{Limits, Rejection, limits::how_to_raise, outcome::FieldViolation};
+use crate::ids::{RoundId, RoundUid, WorkerName};
 
 /// Which workers must have published before the round is sealed automatically.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -142,6 +142,9 @@ pub struct RoundSpec {
     /// Type of the values, if the round records one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value_type: Option<ValueType>,
+    /// Type of the rows of numbers, if the round records one. Only a marked round can.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "row_type_text")]
+    pub row_type: Option<RowType>,
     /// Maximum length of a key, if the round states one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_key_bytes: Option<u32>,
@@ -157,13 +160,26 @@ pub struct RoundSpec {
     /// The part of the same list whose public seed the round takes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed_of: Option<RoundUid>,
-    /// The leader's mark on a round that keeps receipts, may start small, and leaves these choices to the nodes. Rounds that were
-    /// started before the cluster's version allowed that have none.
+    /// What the nodes choose. Only a round that was started below cluster version 8 has `None`: it keeps no receipts, and does not
+    /// start small.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub choices: Option<Choices>,
     /// If it starts small, and its starter has a share: the grants within one of which it must grow.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub starter_grants: Vec<Grant>,
+    /// The leader's mark on a round that starts at cluster version 9 or later. Every rule of that version follows this mark. A
+    /// member of 0.10 would ignore the field and diverge, so it is never logged before the raise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub omissions: Option<Omissions>,
+}
+
+/// The options that a request has left out, whether or not the nodes [choose](Choices) them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Omissions {
+    /// The length of values.
+    pub length: bool,
+    /// The expected lookups.
+    pub lookups: bool,
 }
 
 /// What the nodes choose for a round, because its request has left it out.
@@ -181,6 +197,21 @@ pub struct Choices {
 enum ValueLayoutFields {
     Fixed { bytes: u32 },
     Variable { max_bytes: u32 },
+}
+
+/// Stores a [`RowType`] as its text.
+mod row_type_text {
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer, de::Error as _};
+    use silhouette_proto::RowType;
+
+    #[expect(clippy::ref_option, reason = "serde passes references")]
+    pub(super) fn serialize<S: Serializer>(row: &Option<RowType>, serializer: S) -> Result<S::Ok, S::Error> {
+        row.map(|row| row.to_string()).serialize(serializer)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RowType>, D::Error> {
+        Option::<String>::deserialize(deserializer)?.map(|text| text.parse().map_err(D::Error::custom)).transpose()
+    }
 }
 
 /// Maximum number of expected lookups per client; beyond that, clients simply download the encoding.
@@ -206,6 +237,7 @@ impl RoundSpec {
             downloads: Downloads::default(),
             absent_keys: AbsentKeys::default(),
             value_type: None,
+            row_type: None,
             max_key_bytes: None,
             small_hint: false,
             plain: false,
@@ -213,6 +245,7 @@ impl RoundSpec {
             seed_of: None,
             choices: None,
             starter_grants: Vec::new(),
+            omissions: None,
         }
     }
 
@@ -227,6 +260,28 @@ impl RoundSpec {
     /// Whether the round keeps the content digests of its publications once their pairs are destroyed.
     pub const fn keeps_receipts(&self) -> bool {
         self.choices.is_some()
+    }
+
+    /// What the round's start has left out. An unmarked round shows that only through what the nodes choose.
+    pub fn left_out(&self) -> Omissions {
+        self.omissions.unwrap_or_else(|| Omissions { length: self.chooses_length(), lookups: self.chooses_hint() })
+    }
+
+    /// Rejects a further start of the round that has this spec, unless the round honours every option of that start.
+    pub fn check_repeated_start(&self, id: &RoundId, requested: &Self) -> Result<(), Rejection> {
+        let fields = self.differences(requested);
+        if !fields.is_empty() {
+            return Err(Rejection::RoundSpecDiffers { id: id.clone(), fields });
+        }
+        // Members of 0.10 accept a logged start that states a default, so all must, unless it is marked.
+        let Some(omissions) = requested.omissions else { return Ok(()) };
+        let dropped = [
+            ("max_value_bytes", self.chooses_length() && !omissions.length),
+            ("expected_lookups", self.chooses_hint() && !omissions.lookups),
+        ];
+        let fields: Vec<_> =
+            dropped.into_iter().filter_map(|(field, is_dropped)| is_dropped.then_some(field)).collect();
+        if fields.is_empty() { Ok(()) } else { Err(Rejection::OptionLeftToNodes { id: id.clone(), fields }) }
     }
 
     /// The fields in which two specs differ, by their names in the protocol.
@@ -244,14 +299,16 @@ impl RoundSpec {
             downloads,
             absent_keys,
             value_type,
+            row_type,
             max_key_bytes,
             small_hint,
             plain,
             hashed,
             seed_of,
-            // An option that is left out equals its default, and the first start decides whether the nodes choose it.
+            // An option that is left out equals its default. `check_repeated_start` looks at those that are stated.
             choices: _,
             starter_grants: _,
+            omissions: _,
         } = self;
         let workers_field = match (expected, &other.expected) {
             (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",
@@ -275,6 +332,8 @@ impl RoundSpec {
             ("downloads", *downloads != other.downloads),
             ("absent_keys", *absent_keys != other.absent_keys),
             ("value_type", *value_type != other.value_type),
+            // Workers of 0.10 state no row type, and their rounds record none.
+            ("row_type", row_type.zip(other.row_type).is_some_and(|(own, other)| own != other)),
             ("max_key_bytes", *max_key_bytes != other.max_key_bytes),
             ("small_hint", *small_hint != other.small_hint),
             ("plain", *plain != other.plain),
@@ -334,6 +393,16 @@ impl RoundSpec {
                 || self.values == ValueLayout::Fixed { bytes: NUMBER_BYTES },
             "value_type",
             format!("numbers need values of exactly {NUMBER_BYTES} bytes"),
+        );
+        require(
+            self.row_type.is_none_or(|row| {
+                self.value_type == Some(ValueType::Bytes)
+                    && self.values == ValueLayout::Fixed { bytes: row.bytes() }
+                    && !self.hashed
+            }),
+            "row_type",
+            "rows of numbers need values of the type bytes and of exactly their length, in a round that is not hashed"
+                .to_owned(),
         );
         require(
             !self.plain

@@ -4,7 +4,7 @@ use std::{str::FromStr, time::Duration};
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::{Reason, Round, RoundSpec, ValueLength, Workers};
+use silhouette_client::{Reason, Round, RoundSpec, RowType, ValueLength, Workers};
 
 use super::view::{RoundDocument, SpecDocument, name};
 use crate::{
@@ -19,8 +19,7 @@ use crate::{
 #[command(before_help = "\
 Examples:
   silhouettectl round start levels-1 --workers 8
-  silhouettectl round start levels-2 --workers alice,bob --value-type f64 \\
-    --expected-lookups 40
+  silhouettectl round start levels-2 --workers alice,bob --value-type f64
   silhouettectl round start levels-3 --workers 8 --max-pairs 1000 \\
     --deadline 10m --on-deadline seal
   silhouettectl round start levels-4 --workers 8 --dry-run")]
@@ -45,6 +44,9 @@ pub(crate) struct Start {
     /// Type of the values, which `round publish` and `round get` then use; numbers have exactly 8 bytes [default: none]
     #[arg(long, value_name = "TYPE", value_parser = type_flag())]
     value_type: Option<ValueType>,
+    /// Makes each value a row of numbers, which commands show and read as a JSON array: f32x16 is a vector, and i32x2x3 a matrix
+    #[arg(long, value_name = "TYPE", conflicts_with_all = ["value_type", "max_value_bytes", "fixed_value_bytes"])]
+    row_type: Option<RowType>,
     /// What happens when two workers publish the same key
     #[arg(long, value_name = "RULE", value_enum, default_value_t = OnConflict::Reject)]
     on_conflict: OnConflict,
@@ -57,7 +59,7 @@ pub(crate) struct Start {
     /// Cluster time for which a Ready round is kept, such as 7d; with `never`, it does not expire [default: normally 24h]
     #[arg(long, value_name = "DURATION", value_parser = retention)]
     retention: Option<Duration>,
-    /// Typical number of keys per client; lookups are padded to a multiple of it [default: 6, and the nodes choose the hint]
+    /// Pads lookups to a multiple of this number. It also selects the full hint, unless you add --small-hint: in a million pairs, a first lookup then transfers 6 to 13 times as much [default: 6, and the nodes choose the hint]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     expected_lookups: Option<u32>,
     /// Whether clients may download the whole masked encoding
@@ -133,6 +135,27 @@ pub(crate) fn retention(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// Whether the round may be large, and has a full hint only because it states its expected lookups.
+fn has_costly_hint(spec: &RoundSpec) -> bool {
+    let may_be_large = spec.max_pairs.is_none_or(|pairs| pairs > RoundSpec::SMALL_ROUND_PAIRS);
+    may_be_large && spec.expected_lookups.is_some() && !spec.small_hint
+}
+
+/// Whether nodes return a round that was `started` with one spec to a worker who asks for another.
+fn is_same_round(asked: &RoundSpec, started: &RoundSpec) -> bool {
+    let with_defaults = |spec: &RoundSpec| {
+        let mut spec = spec.clone();
+        spec.retention = spec.retention.or(started.retention);
+        spec.row_type.take_if(|_| asked.row_type.is_none() || started.row_type.is_none());
+        spec.value_length.get_or_insert(ValueLength::UpTo(RoundSpec::DEFAULT_VALUE_BYTES));
+        spec.expected_lookups.get_or_insert(RoundSpec::DEFAULT_EXPECTED_LOOKUPS);
+        spec
+    };
+    let is_dropped = started.leaves_length_to_nodes() && asked.value_length.is_some()
+        || started.expected_lookups.is_none() && asked.expected_lookups.is_some();
+    !is_dropped && with_defaults(asked) == with_defaults(started)
+}
+
 impl FromStr for ExpectedWorkers {
     type Err = String;
 
@@ -157,6 +180,13 @@ impl Start {
     /// Starts the round unless it was already started with the same spec.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
         let spec = self.spec()?;
+        if has_costly_hint(&spec) {
+            session.terminal.warn(&[format!(
+                "--expected-lookups selects the full hint: above {} pairs, a reader's first lookup transfers several times as \
+                 much as with --small-hint, which assumes circular security",
+                RoundSpec::SMALL_ROUND_PAIRS
+            )]);
+        }
         let client = session.client()?;
         let known = match client.get_round(self.id.as_str()).await {
             Ok(round) => Some(round),
@@ -164,22 +194,19 @@ impl Start {
             Err(error) => return Err(error.into()),
         };
         if self.dry.dry_run {
-            return self.show_dry_run(session, spec, known.as_ref());
+            return self.show_dry_run(session, &spec, known.as_ref());
         }
         let round = client.start_round(self.id.clone(), &spec).await?;
         session.show_change(name(&round), "started", known.is_none(), RoundDocument::from(&round))
     }
 
     /// Shows what would be started, unless the id is taken. Only the cluster knows whether it has room for the round.
-    fn show_dry_run(&self, session: &Session, spec: RoundSpec, known: Option<&Round>) -> Result<Exit, Failure> {
+    fn show_dry_run(&self, session: &Session, spec: &RoundSpec, known: Option<&Round>) -> Result<Exit, Failure> {
         let Some(round) = known else {
-            let document = PlanDocument { round_id: self.id.clone(), spec: SpecDocument::from(&spec) };
+            let document = PlanDocument { round_id: self.id.clone(), spec: SpecDocument::from(spec) };
             return session.show_dry_run(format!("round/{}", self.id), "started", true, document);
         };
-        // If no retention was given, the cluster has filled in its default.
-        let mut asked = spec;
-        asked.retention = asked.retention.or(round.spec.retention);
-        if asked != round.spec {
+        if !is_same_round(spec, &round.spec) {
             let why =
                 format!("round {} already exists with a different spec; see silhouettectl round describe", round.id);
             return Err(Failure::WouldBeRefused(why));
@@ -210,6 +237,7 @@ impl Start {
         spec.max_key_bytes = self.max_key_bytes;
         spec.deadline = self.deadline;
         spec.retention = self.retention;
+        spec.expected_lookups = self.expected_lookups;
         spec.small_hint = self.small_hint;
         spec.plain = self.plain;
         if let Some(bytes) = self.max_value_bytes {
@@ -218,18 +246,18 @@ impl Start {
         if let Some(bytes) = self.fixed_value_bytes {
             spec = spec.values_of(bytes);
         }
-        if let Some(keys) = self.expected_lookups {
-            spec = spec.expected_lookups(keys);
+        if let Some(row) = self.row_type {
+            spec = spec.rows_of(row);
         }
         if let Some(value_type) = self.value_type {
             let length = spec.value_length;
             spec = spec.value_type(value_type);
-            if spec.value_length != length && self.max_value_bytes.or(self.fixed_value_bytes).is_some() {
+            if length.is_some() && spec.value_length != length {
                 let name = value_type.name();
                 return Err(Failure::Usage(format!("values of type {name} have exactly 8 bytes; omit their length")));
             }
         }
-        if self.absent_keys == AbsentKeys::Undefined && matches!(spec.value_length, ValueLength::UpTo(_)) {
+        if self.absent_keys == AbsentKeys::Undefined && matches!(spec.accepted_length(), ValueLength::UpTo(_)) {
             let sentence = "--absent-keys undefined requires --fixed-value-bytes, or a numeric --value-type";
             return Err(Failure::Usage(sentence.to_owned()));
         }
@@ -287,7 +315,7 @@ mod tests {
         assert_eq!(spec(full), expected);
         let kept = RoundSpec::for_workers(1).retention(RoundSpec::NEVER).small_hint();
         assert_eq!(spec("--workers 1 --retention never --small-hint"), kept);
-        assert_eq!(spec("--workers 1 --max-value-bytes 0").value_length, ValueLength::UpTo(0));
+        assert_eq!(spec("--workers 1 --max-value-bytes 0").value_length, Some(ValueLength::UpTo(0)));
         let rule = |rule: &str| spec(&format!("--workers 1 --on-conflict {rule}")).on_conflict;
         assert_eq!(rule("first"), silhouette_client::OnConflict::First);
         assert_eq!(rule("last"), silhouette_client::OnConflict::Last);

@@ -5,9 +5,11 @@ use silhouette_proto::v1::{self, round_spec};
 
 use super::*;
 use crate::{
+    client_api::scenario::founder,
     error::{Reason, RoundName},
     state::{
-        AbsentKeys, Choices, Downloads, ExpectedWorkers, LATEST_VERSION, Limits, OnDeadline, RoundSpec, ValueType,
+        AbsentKeys, Choices, Downloads, ExpectedWorkers, LATEST_VERSION, Limits, MemberRecord, OnDeadline, RoundSpec,
+        ValueType,
     },
 };
 
@@ -31,7 +33,25 @@ fn a_spec_needs_only_its_workers() {
     let limits = Limits::default();
     let started = start("r1", of_workers(3)).expect("all else has defaults");
     let choices = Some(Choices { length: true, hint: true });
-    assert_eq!(started.spec, RoundSpec { choices, ..RoundSpec::new(ExpectedWorkers::Count(3), &limits) });
+    let omissions = Some(Omissions { length: true, lookups: true });
+    assert_eq!(started.spec, RoundSpec { choices, omissions, ..RoundSpec::new(ExpectedWorkers::Count(3), &limits) });
+}
+
+/// A cluster of this version.
+fn at_version(encoding_version: u32) -> State {
+    let founder = MemberRecord { encoding_version, ..founder() };
+    State::bootstrap("c".parse().expect("a cluster id"), 1, founder, Limits::default())
+}
+
+#[test]
+fn a_round_is_marked_only_from_version_9_on() {
+    let request = v1::StartRoundRequest { round_id: "r".to_owned(), spec: Some(of_workers(1)), ..Default::default() };
+    for (version, is_marked) in [(8, false), (9, true)] {
+        let spec = StartRequest::for_new_round(&request, &at_version(version)).expect("it is valid").spec;
+        let logged = rmp_serde::to_vec_named(&spec).expect("it serialises");
+        assert_eq!(String::from_utf8_lossy(&logged).contains("omissions"), is_marked, "version {version}");
+        assert_eq!(spec.left_out(), Omissions { length: true, lookups: true }, "version {version}");
+    }
 }
 
 #[test]
@@ -56,6 +76,34 @@ fn all_fields_of_a_spec_are_kept() {
     assert_eq!((spec.on_deadline, spec.downloads), (OnDeadline::Seal, Downloads::Forbidden));
     assert_eq!(spec.absent_keys, AbsentKeys::Undefined);
     assert_eq!((spec.expected_lookups, spec.value_type), (9, Some(ValueType::I64)));
+}
+
+fn of_rows(text: &str) -> v1::RoundSpec {
+    let row: RowType = text.parse().expect("a row type");
+    let value_length = Some(round_spec::ValueLength::FixedValueBytes(row.bytes()));
+    v1::RoundSpec { row_type: Some(row.into()), value_type: v1::ValueType::Bytes.into(), value_length, ..of_workers(1) }
+}
+
+#[test]
+fn rows_need_values_of_their_length_and_a_known_type() {
+    let rows = of_rows("f32x2");
+    assert_eq!(start("r", rows.clone()).expect("it is valid").spec.row_type, "f32x2".parse().ok());
+    for spec in [
+        v1::RoundSpec { value_length: Some(round_spec::ValueLength::FixedValueBytes(12)), ..rows.clone() },
+        v1::RoundSpec { value_type: v1::ValueType::F64.into(), ..rows.clone() },
+        v1::RoundSpec { hashed: true, ..rows.clone() },
+        v1::RoundSpec { row_type: Some(v1::RowType { element: 99, shape: vec![2] }), ..rows },
+    ] {
+        assert_eq!(bad_fields(start("r", spec)), ["row_type"]);
+    }
+}
+
+#[test]
+fn no_row_type_is_logged_below_version_9() {
+    let request =
+        v1::StartRoundRequest { round_id: "r".to_owned(), spec: Some(of_rows("f32x2")), ..Default::default() };
+    assert_eq!(StartRequest::for_new_round(&request, &at_version(8)), Err(ApiError::RowTypeNeedsUpgrade));
+    assert!(StartRequest::for_new_round(&request, &at_version(9)).is_ok());
 }
 
 #[test]

@@ -111,8 +111,8 @@ pub use refusal::Refusal;
 pub use request_id::RequestId;
 pub use retrieval::{Answers, GetMany, Method, Mode, Pairs, Shape, Traffic};
 pub use rounds::{
-    AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Round, RoundSpec,
-    ValueLength, ValueType, WorkerProgress, Workers,
+    AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Round, RoundOption,
+    RoundSpec, ValueLength, ValueType, WorkerProgress, Workers,
 };
 #[doc(hidden)]
 pub use series::ProbeHistory;

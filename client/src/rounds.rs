@@ -8,8 +8,9 @@ use std::{fmt, time::Duration};
 use bytes::Bytes;
 use silhouette_lists::Manifest;
 use silhouette_proto::v1;
-pub use spec::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundSpec, ValueLength, ValueType, Workers};
-pub(crate) use spec::{downloads_from_wire, row_type_from_wire, value_type_from_wire, value_type_to_wire};
+pub use silhouette_proto::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundOption};
+pub use spec::{RoundSpec, ValueLength, ValueType, Workers};
+pub(crate) use spec::{row_type_from_wire, value_type_from_wire, value_type_to_wire};
 
 use crate::{Digest, Error, HashedList, MemberId, RoundUid};
 
@@ -192,7 +193,7 @@ impl Round {
         Ok(Self {
             id: round.round_id,
             uid,
-            spec: RoundSpec::from_wire(round.spec.ok_or_else(|| Error::inconsistent("the round", "it has no spec"))?)?,
+            spec: RoundSpec::from_wire(&round.spec.ok_or_else(|| Error::inconsistent("the round", "it has no spec"))?)?,
             phase,
             failure: Some(round.failure_reason).filter(|reason| !reason.is_empty()),
             workers_published: round.workers_published,

@@ -17,6 +17,7 @@ mod delivery;
 mod plain;
 #[cfg(feature = "grpc")]
 mod reason;
+mod round_options;
 mod row_type;
 mod series;
 mod version;
@@ -33,6 +34,7 @@ pub use delivery::{connect_error, is_outcome_unknown};
 pub use plain::{MalformedPlainEncoding, PLAIN_SALT_BYTES, PlainPairs, encode_plain};
 #[cfg(feature = "grpc")]
 pub use reason::{ERROR_DOMAIN, Reason};
+pub use round_options::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundOption};
 pub use row_type::{ElementType, RowType, RowTypeError};
 pub use series::{MAX_LIST_PARTS, MAX_MANIFEST_BYTES, SERIES_WORKER, series_of};
 pub use version::{LATEST_VERSION, MARKS_VERSION, MINIMUM_VERSION};

@@ -61,11 +61,9 @@ pub use round::{
     AgreedEncoding, EncodingProgress, EndCause, Phase, PhaseName, Round, RoundRecord, RoundSecret, Sealing, Storage,
 };
 use serde::{Deserialize, Serialize};
-pub use silhouette_proto::LATEST_VERSION;
+pub use silhouette_proto::{AbsentKeys, Downloads, LATEST_VERSION, OnConflict, OnDeadline};
 pub use snapshot::Snapshot;
-pub use spec::{
-    AbsentKeys, Choices, Downloads, ExpectedWorkers, Omissions, OnConflict, OnDeadline, RoundSpec, ValueType,
-};
+pub use spec::{Choices, ExpectedWorkers, Omissions, RoundSpec, ValueType};
 use tombstone::Tombstones;
 
 use crate::ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid};

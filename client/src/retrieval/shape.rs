@@ -6,7 +6,7 @@ use silhouette_proto::v1;
 
 use crate::{
     AbsentKeys, Digest, Downloads, Error, RoundUid, RowType, ValueLength, ValueType,
-    rounds::{downloads_from_wire, read_uid, row_type_from_wire, value_type_from_wire},
+    rounds::{read_uid, row_type_from_wire, value_type_from_wire},
 };
 
 /// Converts an error of the core. A `From` implementation would make the core a part of this library's public API.
@@ -46,7 +46,7 @@ impl Shape {
             row_type: row_type_from_wire(shape.row_type.as_ref()),
             encoding_bytes: shape.encoding_bytes,
             encoding_digest: Digest::read(&shape.encoding_digest, OBJECT)?,
-            downloads: downloads_from_wire(shape.downloads),
+            downloads: shape.downloads().into(),
         })
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use silhouette_proto::{RowType, v1};
+use silhouette_proto::{AbsentKeys, Downloads, OnConflict, OnDeadline, RowType, v1};
 
 use crate::Error;
 
@@ -22,52 +22,6 @@ pub enum ValueLength {
     UpTo(u32),
     /// Exactly this many bytes, which saves the length field in each row.
     Exactly(u32),
-}
-
-/// What happens if two workers publish the same key. A duplicate key within one publication is always an error.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
-pub enum OnConflict {
-    /// The later publication is refused as a whole.
-    #[default]
-    Reject,
-    /// Both succeed; the key has the value of the worker that committed first.
-    First,
-    /// Both succeed; the key has the value of the worker that committed last.
-    Last,
-}
-
-/// What happens to an open round at its deadline.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
-pub enum OnDeadline {
-    /// The round fails.
-    #[default]
-    Fail,
-    /// The round is sealed with the publications received so far.
-    Seal,
-}
-
-/// Whether clients may download a round's whole masked encoding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
-pub enum Downloads {
-    /// Clients download the encoding unless queries take far fewer bytes.
-    #[default]
-    Allowed,
-    /// Values can only be read by private queries.
-    Forbidden,
-}
-
-/// Result of looking up a key that nobody published.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
-pub enum AbsentKeys {
-    /// The key is reported as absent.
-    #[default]
-    Reported,
-    /// An arbitrary value.
-    Undefined,
 }
 
 /// The type of a round's values, which tells readers how to interpret their bytes.
@@ -379,34 +333,17 @@ impl RoundSpec {
             ValueLength::UpTo(bytes) => WireLength::MaxValueBytes(bytes),
             ValueLength::Exactly(bytes) => WireLength::FixedValueBytes(bytes),
         });
-        let on_conflict = match self.on_conflict {
-            OnConflict::Reject => v1::OnConflict::Reject,
-            OnConflict::First => v1::OnConflict::First,
-            OnConflict::Last => v1::OnConflict::Last,
-        };
-        let on_deadline = match self.on_deadline {
-            OnDeadline::Fail => v1::OnDeadline::Fail,
-            OnDeadline::Seal => v1::OnDeadline::Seal,
-        };
-        let downloads = match self.downloads {
-            Downloads::Allowed => v1::Downloads::Allowed,
-            Downloads::Forbidden => v1::Downloads::Forbidden,
-        };
-        let absent_keys = match self.absent_keys {
-            AbsentKeys::Reported => v1::AbsentKeys::Reported,
-            AbsentKeys::Undefined => v1::AbsentKeys::Undefined,
-        };
         v1::RoundSpec {
             expected: Some(expected),
             max_pairs: self.max_pairs,
             value_length,
-            on_conflict: on_conflict.into(),
+            on_conflict: v1::OnConflict::from(self.on_conflict).into(),
             deadline_ms: self.deadline.map_or(0, milliseconds),
-            on_deadline: on_deadline.into(),
+            on_deadline: v1::OnDeadline::from(self.on_deadline).into(),
             retention_ms: self.retention.map_or(0, milliseconds),
             expected_lookups: self.expected_lookups.unwrap_or(0),
-            downloads: downloads.into(),
-            absent_keys: absent_keys.into(),
+            downloads: v1::Downloads::from(self.downloads).into(),
+            absent_keys: v1::AbsentKeys::from(self.absent_keys).into(),
             value_type: value_type_to_wire(self.value_type).into(),
             row_type: self.row_type.map(Into::into),
             max_key_bytes: self.max_key_bytes.unwrap_or(0),
@@ -417,37 +354,28 @@ impl RoundSpec {
         }
     }
 
-    pub(crate) fn from_wire(spec: v1::RoundSpec) -> Result<Self, Error> {
+    pub(crate) fn from_wire(spec: &v1::RoundSpec) -> Result<Self, Error> {
         use v1::round_spec::{Expected, ValueLength as WireLength};
-        let workers = match spec.expected {
-            Some(Expected::WorkerCount(count)) => Workers::Count(count),
-            Some(Expected::Workers(workers)) => Workers::Named(workers.names),
+        let workers = match &spec.expected {
+            Some(Expected::WorkerCount(count)) => Workers::Count(*count),
+            Some(Expected::Workers(workers)) => Workers::Named(workers.names.clone()),
             None => return Err(Error::inconsistent("the round's spec", "it expects no workers")),
         };
         let value_length = spec.value_length.map(|length| match length {
             WireLength::MaxValueBytes(bytes) => ValueLength::UpTo(bytes),
             WireLength::FixedValueBytes(bytes) => ValueLength::Exactly(bytes),
         });
-        let on_conflict = match v1::OnConflict::try_from(spec.on_conflict) {
-            Ok(v1::OnConflict::First) => OnConflict::First,
-            Ok(v1::OnConflict::Last) => OnConflict::Last,
-            _ => OnConflict::Reject,
-        };
-        let on_deadline = match v1::OnDeadline::try_from(spec.on_deadline) {
-            Ok(v1::OnDeadline::Seal) => OnDeadline::Seal,
-            _ => OnDeadline::Fail,
-        };
         Ok(Self {
             workers,
             max_pairs: spec.max_pairs,
             value_length,
-            on_conflict,
+            on_conflict: spec.on_conflict().into(),
             deadline: duration(spec.deadline_ms),
-            on_deadline,
+            on_deadline: spec.on_deadline().into(),
             retention: duration(spec.retention_ms),
             expected_lookups: (spec.expected_lookups > 0).then_some(spec.expected_lookups),
-            downloads: downloads_from_wire(spec.downloads),
-            absent_keys: absent_keys_from_wire(spec.absent_keys),
+            downloads: spec.downloads().into(),
+            absent_keys: spec.absent_keys().into(),
             value_type: value_type_from_wire(spec.value_type),
             row_type: row_type_from_wire(spec.row_type.as_ref()),
             max_key_bytes: (spec.max_key_bytes > 0).then_some(spec.max_key_bytes),
@@ -455,20 +383,6 @@ impl RoundSpec {
             plain: spec.plain,
             hashed: spec.hashed,
         })
-    }
-}
-
-pub(crate) fn downloads_from_wire(downloads: i32) -> Downloads {
-    match v1::Downloads::try_from(downloads) {
-        Ok(v1::Downloads::Forbidden) => Downloads::Forbidden,
-        _ => Downloads::Allowed,
-    }
-}
-
-pub(crate) fn absent_keys_from_wire(absent_keys: i32) -> AbsentKeys {
-    match v1::AbsentKeys::try_from(absent_keys) {
-        Ok(v1::AbsentKeys::Undefined) => AbsentKeys::Undefined,
-        _ => AbsentKeys::Reported,
     }
 }
 
@@ -535,7 +449,7 @@ mod tests {
                 .leave_absent_keys_undefined(),
         ];
         for spec in specs {
-            assert_eq!(RoundSpec::from_wire(spec.to_wire()).expect("a spec"), spec);
+            assert_eq!(RoundSpec::from_wire(&spec.to_wire()).expect("a spec"), spec);
         }
     }
 
@@ -553,7 +467,7 @@ mod tests {
     fn either_bound_keeps_the_nodes_from_choosing_the_length() {
         let spec = || RoundSpec::for_workers(1);
         for (spec, is_chosen) in [(spec(), true), (spec().max_pairs(9), false), (spec().values_up_to(64), false)] {
-            let received = RoundSpec::from_wire(spec.to_wire()).expect("a spec");
+            let received = RoundSpec::from_wire(&spec.to_wire()).expect("a spec");
             assert_eq!([spec.leaves_length_to_nodes(), received.leaves_length_to_nodes()], [is_chosen; 2], "{spec:?}");
         }
     }
@@ -572,7 +486,7 @@ mod tests {
             for value_type in types {
                 let spec = RoundSpec::for_workers(1).values_up_to(9).value_type(value_type);
                 assert_eq!((spec.value_type, spec.value_length), (Some(value_type), Some(length)));
-                assert_eq!(RoundSpec::from_wire(spec.to_wire()).expect("a spec"), spec);
+                assert_eq!(RoundSpec::from_wire(&spec.to_wire()).expect("a spec"), spec);
             }
         }
     }

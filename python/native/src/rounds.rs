@@ -7,10 +7,7 @@ use pyo3::{
     prelude::*,
     types::{IntoPyDict as _, PyDict, PyList, PyString, PyTuple},
 };
-use silhouette_client::{
-    AbsentKeys, Downloads, HashedList, OnConflict, OnDeadline, Phase, Published, Round, RoundName, RoundSpec,
-    ValueLength, Workers,
-};
+use silhouette_client::{HashedList, Phase, Published, Round, RoundName, RoundOption, RoundSpec, ValueLength, Workers};
 
 use crate::values::{RoundType, named_type, row_type};
 
@@ -92,10 +89,10 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
         } else if let Some(bytes) = object.getattr("max_value_bytes")?.extract()? {
             spec = spec.values_up_to(bytes);
         }
-        spec.on_conflict = choice(&object, "on_conflict", &CONFLICTS)?;
-        spec.on_deadline = choice(&object, "on_deadline", &DEADLINES)?;
-        spec.downloads = choice(&object, "downloads", &DOWNLOADS)?;
-        spec.absent_keys = choice(&object, "absent_keys", &ABSENT_KEYS)?;
+        spec.on_conflict = choice(&object, "on_conflict")?;
+        spec.on_deadline = choice(&object, "on_deadline")?;
+        spec.downloads = choice(&object, "downloads")?;
+        spec.absent_keys = choice(&object, "absent_keys")?;
         RoundType { value: spec.value_type, row: spec.row_type } = round_type(&object)?;
         let deadline: Option<f64> = object.getattr("deadline")?.extract()?;
         spec.deadline = deadline.map(|given| seconds("deadline", given)).transpose()?;
@@ -107,21 +104,10 @@ impl<'py> FromPyObject<'_, 'py> for Spec {
     }
 }
 
-const CONFLICTS: [(&str, OnConflict); 3] =
-    [("reject", OnConflict::Reject), ("first", OnConflict::First), ("last", OnConflict::Last)];
-const DEADLINES: [(&str, OnDeadline); 2] = [("fail", OnDeadline::Fail), ("seal", OnDeadline::Seal)];
-const DOWNLOADS: [(&str, Downloads); 2] = [("allowed", Downloads::Allowed), ("forbidden", Downloads::Forbidden)];
-const ABSENT_KEYS: [(&str, AbsentKeys); 2] = [("reported", AbsentKeys::Reported), ("undefined", AbsentKeys::Undefined)];
-
-fn choice<T: Copy>(object: &Bound<'_, PyAny>, name: &str, known: &[(&str, T)]) -> PyResult<T> {
+fn choice<T: RoundOption>(object: &Bound<'_, PyAny>, name: &str) -> PyResult<T> {
     let given: String = object.getattr(name)?.extract()?;
-    let names = || known.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
-    let problem = || PyValueError::new_err(format!("{name} is one of {}, not {given:?}", names()));
-    known.iter().find(|(name, _)| *name == given).map(|(_, value)| *value).ok_or_else(problem)
-}
-
-fn name_of<T: PartialEq>(known: &[(&'static str, T)], value: &T) -> Option<&'static str> {
-    known.iter().find(|(_, other)| other == value).map(|(name, _)| *name)
+    let names = || T::ALL.iter().map(|value| value.name()).collect::<Vec<_>>().join(", ");
+    T::from_name(&given).ok_or_else(|| PyValueError::new_err(format!("{name} is one of {}, not {given:?}", names())))
 }
 
 /// A result that Python gets as a data class.
@@ -209,16 +195,16 @@ fn describe_spec<'py>(py: Python<'py>, spec: &RoundSpec) -> PyResult<Bound<'py, 
     }
     fields.set_item("max_pairs", spec.max_pairs)?;
     fields.set_item("max_key_bytes", spec.max_key_bytes)?;
-    fields.set_item("on_conflict", name_of(&CONFLICTS, &spec.on_conflict))?;
+    fields.set_item("on_conflict", spec.on_conflict.name())?;
     fields.set_item("deadline", spec.deadline.map(|time| time.as_secs_f64()))?;
-    fields.set_item("on_deadline", name_of(&DEADLINES, &spec.on_deadline))?;
+    fields.set_item("on_deadline", spec.on_deadline.name())?;
     let kept = |time: Duration| if time == RoundSpec::NEVER { f64::INFINITY } else { time.as_secs_f64() };
     fields.set_item("retention", spec.retention.map(kept))?;
     fields.set_item("small_hint", spec.small_hint)?;
     fields.set_item("plain", spec.plain)?;
     fields.set_item("expected_lookups", spec.expected_lookups)?;
-    fields.set_item("downloads", name_of(&DOWNLOADS, &spec.downloads))?;
-    fields.set_item("absent_keys", name_of(&ABSENT_KEYS, &spec.absent_keys))?;
+    fields.set_item("downloads", spec.downloads.name())?;
+    fields.set_item("absent_keys", spec.absent_keys.name())?;
     fields.set_item("value_type", RoundType::of(spec))?;
     create(py, "RoundSpec", &fields)
 }

@@ -209,31 +209,11 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
             None
         }
     };
-    let on_conflict = match v1::OnConflict::try_from(given.on_conflict) {
-        Ok(v1::OnConflict::Unspecified | v1::OnConflict::Reject) => Some(OnConflict::Reject),
-        Ok(v1::OnConflict::First) => Some(OnConflict::First),
-        Ok(v1::OnConflict::Last) => Some(OnConflict::Last),
-        Err(_) => unknown("on_conflict", fields),
-    };
-    let on_deadline = match v1::OnDeadline::try_from(given.on_deadline) {
-        Ok(v1::OnDeadline::Unspecified | v1::OnDeadline::Fail) => Some(OnDeadline::Fail),
-        Ok(v1::OnDeadline::Seal) => Some(OnDeadline::Seal),
-        Err(_) => unknown("on_deadline", fields),
-    };
-    let downloads = match v1::Downloads::try_from(given.downloads) {
-        Ok(v1::Downloads::Unspecified | v1::Downloads::Allowed) => Some(Downloads::Allowed),
-        Ok(v1::Downloads::Forbidden) => Some(Downloads::Forbidden),
-        Err(_) => unknown("downloads", fields),
-    };
-    let absent_keys = match v1::AbsentKeys::try_from(given.absent_keys) {
-        Ok(v1::AbsentKeys::Unspecified | v1::AbsentKeys::Reported) => Some(AbsentKeys::Reported),
-        Ok(v1::AbsentKeys::Undefined) => Some(AbsentKeys::Undefined),
-        Err(_) => unknown("absent_keys", fields),
-    };
-    let value_type = match v1::ValueType::try_from(given.value_type) {
-        Ok(named) => Some(ValueType::from_wire(named)),
-        Err(_) => unknown("value_type", fields),
-    };
+    let on_conflict = known::<v1::OnConflict>(given.on_conflict, "on_conflict", fields).map(OnConflict::from);
+    let on_deadline = known::<v1::OnDeadline>(given.on_deadline, "on_deadline", fields).map(OnDeadline::from);
+    let downloads = known::<v1::Downloads>(given.downloads, "downloads", fields).map(Downloads::from);
+    let absent_keys = known::<v1::AbsentKeys>(given.absent_keys, "absent_keys", fields).map(AbsentKeys::from);
+    let value_type = known(given.value_type, "value_type", fields).map(ValueType::from_wire);
     // Fill in defaults for invalid fields, so that the same response also reports what the limits do not allow.
     let bad = expected.is_none()
         || on_conflict.is_none()
@@ -277,9 +257,13 @@ fn spec(given: &v1::RoundSpec, limits: &Limits, fields: &mut Fields) -> Option<R
     (!bad).then_some(spec)
 }
 
-fn unknown<T>(field: &'static str, fields: &mut Fields) -> Option<T> {
-    fields.refuse(field, format!("{field} has a value that this server does not support"));
-    None
+/// The value of a field that is an enum.
+fn known<T: TryFrom<i32>>(number: i32, field: &'static str, fields: &mut Fields) -> Option<T> {
+    let value = T::try_from(number).ok();
+    if value.is_none() {
+        fields.refuse(field, format!("{field} has a value that this server does not support"));
+    }
+    value
 }
 
 fn names(given: &[String], fields: &mut Fields) -> Option<ExpectedWorkers> {

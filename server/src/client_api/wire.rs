@@ -10,8 +10,8 @@ use crate::{
     encoding::{HeldRound, Table},
     ids::{ClusterTime, MemberId, Term, WorkerName},
     state::{
-        Downloads, EncodingProgress, ExpectedWorkers, LATEST_VERSION, Limits, MemberAction, MemberRecord, MemberState,
-        OnConflict, OnDeadline, Phase, Round, RoundSpec, State, ValueType,
+        EncodingProgress, ExpectedWorkers, LATEST_VERSION, Limits, MemberAction, MemberRecord, MemberState, Phase,
+        Round, RoundSpec, State, ValueType,
     },
     storage::Identity,
 };
@@ -254,21 +254,12 @@ fn spec_with_count(spec: &RoundSpec) -> v1::RoundSpec {
             ValueLayout::Variable { max_bytes } => Some(round_spec::ValueLength::MaxValueBytes(max_bytes)),
             ValueLayout::Fixed { bytes } => Some(round_spec::ValueLength::FixedValueBytes(bytes)),
         },
-        on_conflict: match spec.on_conflict {
-            OnConflict::Reject => v1::OnConflict::Reject,
-            OnConflict::First => v1::OnConflict::First,
-            OnConflict::Last => v1::OnConflict::Last,
-        }
-        .into(),
+        on_conflict: v1::OnConflict::from(spec.on_conflict).into(),
         deadline_ms: spec.deadline_ms.unwrap_or(0),
-        on_deadline: match spec.on_deadline {
-            OnDeadline::Fail => v1::OnDeadline::Fail,
-            OnDeadline::Seal => v1::OnDeadline::Seal,
-        }
-        .into(),
+        on_deadline: v1::OnDeadline::from(spec.on_deadline).into(),
         retention_ms: spec.retention_ms,
         expected_lookups: if spec.left_out().lookups { 0 } else { spec.expected_lookups },
-        downloads: downloads(spec.downloads).into(),
+        downloads: v1::Downloads::from(spec.downloads).into(),
         absent_keys: absent_keys(spec.rows(spec.values)).into(),
         value_type: value_type(spec.value_type).into(),
         row_type: spec.row_type.map(Into::into),
@@ -296,14 +287,6 @@ fn value_type(value_type: Option<ValueType>) -> v1::ValueType {
     }
 }
 
-/// Whether an encoding may be downloaded.
-fn downloads(downloads: Downloads) -> v1::Downloads {
-    match downloads {
-        Downloads::Allowed => v1::Downloads::Allowed,
-        Downloads::Forbidden => v1::Downloads::Forbidden,
-    }
-}
-
 /// What a client needs to know to read a round.
 pub(super) fn shape(ready: &ReadyRound, held: &HeldRound) -> v1::Shape {
     let plain = v1::Shape {
@@ -313,7 +296,7 @@ pub(super) fn shape(ready: &ReadyRound, held: &HeldRound) -> v1::Shape {
             okvs::ValueLayout::Fixed { bytes } => v1::shape::ValueLength::FixedValueBytes(bytes),
         }),
         encoding_digest: held.encoding_digest().0.to_vec().into(),
-        downloads: downloads(ready.downloads).into(),
+        downloads: v1::Downloads::from(ready.downloads).into(),
         encoding_bytes: held.encoding_bytes() as u64,
         value_type: value_type(ready.value_type).into(),
         row_type: ready.row_type.map(Into::into),

@@ -18,7 +18,7 @@ use crate::{
     consensus::{Manifest, ReadyRound},
     encoding::{Format, HeldRound},
     ids::{Digest, RoundId, RoundUid},
-    state::{Downloads, ValueType, loading_bytes},
+    state::{ValueType, loading_bytes},
 };
 
 /// A round whose description has arrived, and whose files have not.
@@ -152,7 +152,7 @@ fn ready_round(uid: RoundUid, id: RoundId, shape: &v1::Shape) -> ReadyRound {
         uid,
         id,
         expected_lookups: shape.expected_lookups,
-        downloads: if shape.downloads() == v1::Downloads::Allowed { Downloads::Allowed } else { Downloads::Forbidden },
+        downloads: shape.downloads().into(),
         values: match shape.value_length.unwrap_or(v1::shape::ValueLength::FixedValueBytes(0)) {
             v1::shape::ValueLength::MaxValueBytes(max_bytes) => ValueLayout::Variable { max_bytes },
             v1::shape::ValueLength::FixedValueBytes(bytes) => ValueLayout::Fixed { bytes },

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use silhouette_okvs::{RowLayout, ValueLayout};
-use silhouette_proto::{RowType, v1};
+use silhouette_proto::{AbsentKeys, Downloads, OnConflict, OnDeadline, RowType, v1};
 use silhouette_tls::Grant;
 
 use super::{Limits, Rejection, limits::how_to_raise, outcome::FieldViolation};
@@ -27,61 +27,9 @@ impl ExpectedWorkers {
     }
 }
 
-/// What happens when two workers publish the same key. What counts is the order in which their publications are
-/// committed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub enum OnConflict {
-    /// The second publication's commit fails.
-    #[default]
-    Reject,
-    /// The key gets the value of the publication that was committed first.
-    First,
-    /// The key gets the value of the publication that was committed last.
-    Last,
-}
-
-impl OnConflict {
-    /// Whether several publications may have the same key.
-    pub fn allows_overlap(self) -> bool {
-        match self {
-            Self::Reject => false,
-            Self::First | Self::Last => true,
-        }
-    }
-}
-
-/// What happens to an open round when its deadline passes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub enum OnDeadline {
-    #[default]
-    Fail,
-    /// It is sealed with the publications that it has.
-    Seal,
-}
-
-/// Whether the masked encoding may be downloaded.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub enum Downloads {
-    #[default]
-    Allowed,
-    /// Clients can read values only through private queries.
-    Forbidden,
-}
-
-/// Result of looking up a key that nobody published.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub enum AbsentKeys {
-    #[default]
-    Reported,
-    /// An arbitrary value: rows have no tag. Needs values of one length.
-    Undefined,
-}
-
-impl AbsentKeys {
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
-    fn is_reported(&self) -> bool {
-        *self == Self::Reported
-    }
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]
+fn are_reported(absent_keys: &AbsentKeys) -> bool {
+    *absent_keys == AbsentKeys::Reported
 }
 
 /// How readers interpret the values of a round. Nodes never look at the values themselves.
@@ -137,7 +85,7 @@ pub struct RoundSpec {
     /// Whether the masked encoding may be downloaded.
     pub downloads: Downloads,
     /// Result of looking up an absent key.
-    #[serde(default, skip_serializing_if = "AbsentKeys::is_reported")]
+    #[serde(default, skip_serializing_if = "are_reported")]
     pub absent_keys: AbsentKeys,
     /// Type of the values, if the round records one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

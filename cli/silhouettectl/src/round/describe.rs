@@ -4,13 +4,10 @@ use clap::Args;
 use humantime::format_duration;
 use indicatif::BinaryBytes;
 use serde::Serialize;
-use silhouette_client::{Phase, Reason, Round, RoundSpec, Shape, Workers};
+use silhouette_client::{Phase, Reason, Round, RoundOption as _, RoundSpec, Shape, Workers};
 
 use super::hashed_list::parts_with;
-use super::view::{
-    RoundDocument, absent_keys, downloads, encoding, name, on_conflict, on_deadline, plaintext, value_length,
-    value_type,
-};
+use super::view::{RoundDocument, encoding, name, plaintext, value_length, value_type};
 use crate::{
     failure::{Exit, Failure},
     output::{Fields, Table, View, age, or_none},
@@ -95,8 +92,7 @@ impl Description {
             Workers::Count(count) => format!("any {count}"),
             Workers::Named(names) => names.join(","),
         };
-        let deadline =
-            spec.deadline.map(|after| format!("{} ({})", format_duration(after), on_deadline(spec.on_deadline)));
+        let deadline = spec.deadline.map(|after| format!("{} ({})", format_duration(after), spec.on_deadline.name()));
         fields.add_heading("Spec");
         fields.add_below("Workers", &expected);
         fields.add_below("Max pairs", &or_none(spec.max_pairs));
@@ -109,15 +105,15 @@ impl Description {
         if let Some(row) = spec.row_type {
             fields.add_below("Row type", &row);
         }
-        fields.add_below("On conflict", &on_conflict(spec.on_conflict));
+        fields.add_below("On conflict", &spec.on_conflict.name());
         fields.add_below("Deadline", &or_none(deadline));
         let kept = |time| {
             if time == RoundSpec::NEVER { "never expires".to_owned() } else { format_duration(time).to_string() }
         };
         fields.add_below("Retention", &or_none(spec.retention.map(kept)));
         fields.add_below("Expected lookups", &or_none(spec.expected_lookups));
-        fields.add_below("Downloads", &downloads(spec.downloads));
-        fields.add_below("Absent keys", &absent_keys(spec.absent_keys));
+        fields.add_below("Downloads", &spec.downloads.name());
+        fields.add_below("Absent keys", &spec.absent_keys.name());
         match spec.expected_lookups {
             _ if spec.plain => fields.add_below("Plain", &"yes; readers see all keys"),
             _ if spec.small_hint => fields.add_below("Hint", &"small"),

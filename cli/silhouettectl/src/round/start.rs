@@ -2,9 +2,14 @@
 
 use std::{str::FromStr, time::Duration};
 
-use clap::Args;
+use clap::{
+    Args,
+    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
+};
 use serde::Serialize;
-use silhouette_client::{Reason, Round, RoundSpec, RowType, ValueLength, Workers};
+use silhouette_client::{
+    AbsentKeys, Downloads, OnConflict, OnDeadline, Reason, Round, RoundOption, RoundSpec, RowType, ValueLength, Workers,
+};
 
 use super::view::{RoundDocument, SpecDocument, name};
 use crate::{
@@ -48,13 +53,13 @@ pub(crate) struct Start {
     #[arg(long, value_name = "TYPE", conflicts_with_all = ["value_type", "max_value_bytes", "fixed_value_bytes"])]
     row_type: Option<RowType>,
     /// What happens when two workers publish the same key
-    #[arg(long, value_name = "RULE", value_enum, default_value_t = OnConflict::Reject)]
+    #[arg(long, value_name = "RULE", value_parser = one_of(&CONFLICT_RULES), default_value = OnConflict::default().name())]
     on_conflict: OnConflict,
     /// Cluster time after which the round closes even if workers are missing, such as 10m [default: none]
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     deadline: Option<Duration>,
     /// What happens at the deadline
-    #[arg(long, value_name = "WHAT", value_enum, default_value_t = OnDeadline::Fail, requires = "deadline")]
+    #[arg(long, value_name = "WHAT", value_parser = one_of(&DEADLINE_RULES), default_value = OnDeadline::default().name(), requires = "deadline")]
     on_deadline: OnDeadline,
     /// Cluster time for which a Ready round is kept, such as 7d; with `never`, it does not expire [default: normally 24h]
     #[arg(long, value_name = "DURATION", value_parser = retention)]
@@ -63,10 +68,10 @@ pub(crate) struct Start {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     expected_lookups: Option<u32>,
     /// Whether clients may download the whole masked encoding
-    #[arg(long, value_name = "WHETHER", value_enum, default_value_t = Downloads::Allowed)]
+    #[arg(long, value_name = "WHETHER", value_parser = one_of(&DOWNLOAD_RULES), default_value = Downloads::default().name())]
     downloads: Downloads,
     /// Result of looking up a key that nobody published
-    #[arg(long, value_name = "WHAT", value_enum, default_value_t = AbsentKeys::Reported)]
+    #[arg(long, value_name = "WHAT", value_parser = one_of(&ABSENT_KEY_RULES), default_value = AbsentKeys::default().name())]
     absent_keys: AbsentKeys,
     /// For clients that look up few keys: in a large round, a first lookup transfers several times less, and takes the node longer. Without --expected-lookups, nodes choose it above 16384 pairs
     #[arg(long)]
@@ -90,38 +95,28 @@ struct PlanDocument {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct ExpectedWorkers(Workers);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum OnConflict {
-    /// Reject the later publication as a whole
-    Reject,
-    /// Keep the value of the worker that committed first
-    First,
-    /// Keep the value of the worker that committed last
-    Last,
-}
+const CONFLICT_RULES: [(OnConflict, &str); 3] = [
+    (OnConflict::Reject, "Reject the later publication as a whole"),
+    (OnConflict::First, "Keep the value of the worker that committed first"),
+    (OnConflict::Last, "Keep the value of the worker that committed last"),
+];
+const DEADLINE_RULES: [(OnDeadline, &str); 2] =
+    [(OnDeadline::Fail, "Fail the round"), (OnDeadline::Seal, "Seal the round with the publications received so far")];
+const DOWNLOAD_RULES: [(Downloads, &str); 2] = [
+    (Downloads::Allowed, "Clients download the encoding unless queries take far fewer bytes"),
+    (Downloads::Forbidden, "Values can only be read by private queries"),
+];
+const ABSENT_KEY_RULES: [(AbsentKeys, &str); 2] = [
+    (AbsentKeys::Reported, "The key is reported as absent"),
+    (AbsentKeys::Undefined, "An arbitrary value; lookups of short values then transfer several times less"),
+];
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum OnDeadline {
-    /// Fail the round
-    Fail,
-    /// Seal the round with the publications received so far
-    Seal,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum Downloads {
-    /// Clients download the encoding unless queries take far fewer bytes
-    Allowed,
-    /// Values can only be read by private queries
-    Forbidden,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum AbsentKeys {
-    /// The key is reported as absent
-    Reported,
-    /// An arbitrary value; lookups of short values then transfer several times less
-    Undefined,
+/// Parses one of these values, each of which has its help.
+fn one_of<T: RoundOption + Default + Send + Sync>(
+    values: &[(T, &'static str)],
+) -> impl TypedValueParser<Value = T> + use<T> {
+    PossibleValuesParser::new(values.iter().map(|(value, help)| PossibleValue::new(value.name()).help(help)))
+        .map(|name| T::from_name(&name).unwrap_or_default())
 }
 
 /// Reads how long a round is kept.
@@ -216,23 +211,10 @@ impl Start {
 
     fn spec(&self) -> Result<RoundSpec, Failure> {
         let mut spec = RoundSpec::new(self.workers.0.clone());
-        spec.on_conflict = match self.on_conflict {
-            OnConflict::Reject => silhouette_client::OnConflict::Reject,
-            OnConflict::First => silhouette_client::OnConflict::First,
-            OnConflict::Last => silhouette_client::OnConflict::Last,
-        };
-        spec.on_deadline = match self.on_deadline {
-            OnDeadline::Fail => silhouette_client::OnDeadline::Fail,
-            OnDeadline::Seal => silhouette_client::OnDeadline::Seal,
-        };
-        spec.downloads = match self.downloads {
-            Downloads::Allowed => silhouette_client::Downloads::Allowed,
-            Downloads::Forbidden => silhouette_client::Downloads::Forbidden,
-        };
-        spec.absent_keys = match self.absent_keys {
-            AbsentKeys::Reported => silhouette_client::AbsentKeys::Reported,
-            AbsentKeys::Undefined => silhouette_client::AbsentKeys::Undefined,
-        };
+        spec.on_conflict = self.on_conflict;
+        spec.on_deadline = self.on_deadline;
+        spec.downloads = self.downloads;
+        spec.absent_keys = self.absent_keys;
         spec.max_pairs = self.max_pairs;
         spec.max_key_bytes = self.max_key_bytes;
         spec.deadline = self.deadline;
@@ -317,8 +299,8 @@ mod tests {
         assert_eq!(spec("--workers 1 --retention never --small-hint"), kept);
         assert_eq!(spec("--workers 1 --max-value-bytes 0").value_length, Some(ValueLength::UpTo(0)));
         let rule = |rule: &str| spec(&format!("--workers 1 --on-conflict {rule}")).on_conflict;
-        assert_eq!(rule("first"), silhouette_client::OnConflict::First);
-        assert_eq!(rule("last"), silhouette_client::OnConflict::Last);
+        assert_eq!(rule("first"), OnConflict::First);
+        assert_eq!(rule("last"), OnConflict::Last);
     }
 
     #[test]

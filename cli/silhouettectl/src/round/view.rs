@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use indicatif::BinaryBytes;
 use serde::Serialize;
-use silhouette_client::{
-    AbsentKeys, Downloads, EncodingStatus, OnConflict, OnDeadline, Plaintext, Round, RoundSpec, ValueLength, Workers,
-};
+use silhouette_client::{EncodingStatus, Plaintext, Round, RoundOption as _, RoundSpec, ValueLength, Workers};
 
 use super::hashed_list::HashedListDocument;
 use crate::{
@@ -151,13 +149,13 @@ impl From<&RoundSpec> for SpecDocument {
             max_key_bytes: spec.max_key_bytes,
             max_value_bytes,
             fixed_value_bytes,
-            on_conflict: on_conflict(spec.on_conflict),
+            on_conflict: spec.on_conflict.name(),
             deadline_ms: spec.deadline.map(milliseconds),
-            on_deadline: on_deadline(spec.on_deadline),
+            on_deadline: spec.on_deadline.name(),
             retention_ms: spec.retention.map(milliseconds),
             expected_lookups: spec.expected_lookups,
-            downloads: downloads(spec.downloads),
-            absent_keys: absent_keys(spec.absent_keys),
+            downloads: spec.downloads.name(),
+            absent_keys: spec.absent_keys.name(),
             value_type: value_type(spec),
             row_type: spec.row_type.map(|row| row.to_string()),
             small_hint: spec.small_hint,
@@ -244,39 +242,6 @@ pub(crate) fn plaintext(plaintext: Plaintext) -> &'static str {
     match plaintext {
         Plaintext::Destroyed => "destroyed",
         _ => "held",
-    }
-}
-
-pub(super) fn on_conflict(rule: OnConflict) -> &'static str {
-    match rule {
-        OnConflict::Reject => "reject",
-        OnConflict::First => "first",
-        OnConflict::Last => "last",
-        _ => "unknown",
-    }
-}
-
-pub(super) fn on_deadline(what: OnDeadline) -> &'static str {
-    match what {
-        OnDeadline::Fail => "fail",
-        OnDeadline::Seal => "seal",
-        _ => "unknown",
-    }
-}
-
-pub(super) fn downloads(downloads: Downloads) -> &'static str {
-    match downloads {
-        Downloads::Allowed => "allowed",
-        Downloads::Forbidden => "forbidden",
-        _ => "unknown",
-    }
-}
-
-pub(super) fn absent_keys(absent_keys: AbsentKeys) -> &'static str {
-    match absent_keys {
-        AbsentKeys::Reported => "reported",
-        AbsentKeys::Undefined => "undefined",
-        _ => "unknown",
     }
 }
 

@@ -36,7 +36,9 @@ pub use plain::{MalformedPlainEncoding, PLAIN_SALT_BYTES, PlainPairs, encode_pla
 pub use reason::{ERROR_DOMAIN, Reason};
 pub use round_options::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundOption};
 pub use row_type::{ElementType, RowType, RowTypeError};
-pub use series::{MAX_LIST_PARTS, MAX_MANIFEST_BYTES, SERIES_WORKER, series_of};
+pub use series::{
+    MAX_LIST_PARTS, MAX_MANIFEST_BYTES, PROTECTED_ENTRIES, SERIES_WORKER, min_successor_entries, series_of,
+};
 pub use version::{LATEST_VERSION, MARKS_VERSION, MINIMUM_VERSION};
 
 /// Messages, clients and servers of the package `silhouette.v1`.

@@ -9,6 +9,14 @@ pub const MAX_MANIFEST_BYTES: usize = 64 << 10;
 /// The maximum number of rounds in a hashed list, including the one with the manifest.
 pub const MAX_LIST_PARTS: usize = 16;
 
+/// A list or source of at least this many entries must not halve. Shorter ones may well shrink to a few.
+pub const PROTECTED_ENTRIES: u64 = 100;
+
+/// The fewest entries that a publisher accepts by default in place of a list with this many; `None` if the list is too short for that.
+pub fn min_successor_entries(entries: u64) -> Option<u64> {
+    (entries >= PROTECTED_ENTRIES).then_some(entries.div_ceil(2))
+}
+
 /// The series that a round belongs to, and its number there; `None` unless its id is `SERIES/NUMBER`. The round with the
 /// highest number is the newest.
 pub fn series_of(round_id: &str) -> Option<(&str, u64)> {

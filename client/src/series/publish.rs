@@ -8,13 +8,14 @@ use std::{
 
 use silhouette_lists::list_number;
 use silhouette_pir::okvs::MIN_CAPACITY;
+use silhouette_proto::PROTECTED_ENTRIES;
 
 use super::{
     ListPublication, Pruning, Series,
     pruning::{Successor, expiry_of, is_list},
     publication::ListOptions,
     replacing::{DEADLINE, list_spec, missing_memory, not_pruned, spec_within},
-    safeguards::{PROTECTED_ENTRIES, Suspicion, check_min_keys, judge_keys},
+    safeguards::{Suspicion, check_min_keys, judge_keys},
 };
 use crate::{
     Error, Phase, Progress, Reason, Round, RoundSpec,

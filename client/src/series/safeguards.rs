@@ -1,12 +1,10 @@
 //! Keeps an unattended job from replacing a good list, hashed or not, with an older one or with a failed download.
 
 use silhouette_lists::{PublicKey, SourceSize, is_html, suggest_flags};
+use silhouette_proto::min_successor_entries;
 
 use super::{Series, replacing::in_service};
 use crate::{Error, Reason, Round, RoundUid};
-
-/// A list or source of at least this many entries must not halve. Shorter ones may well shrink to a few.
-pub(super) const PROTECTED_ENTRIES: u64 = 100;
 
 /// A source that has halved stops the publication only if it has lost this share of the whole list, since small feeds vary a lot.
 const SERIOUS_LOSS_PERCENT: u64 = 5;
@@ -90,8 +88,8 @@ impl Baseline {
     }
 }
 
-const fn has_halved(before: u64, now: u64) -> bool {
-    before >= PROTECTED_ENTRIES && now < before.div_ceil(2)
+fn has_halved(before: u64, now: u64) -> bool {
+    min_successor_entries(before).is_some_and(|fewest| now < fewest)
 }
 
 /// What is suspicious about a source.

@@ -2,7 +2,7 @@
 
 use k8s_openapi::{apimachinery::pkg::apis::meta::v1::Time, jiff::Timestamp};
 use prost::Message as _;
-use silhouette_proto::v1;
+use silhouette_proto::{min_successor_entries, v1};
 
 use crate::{
     api::{ListEntry, ListStatus, SilhouetteCluster},
@@ -13,9 +13,6 @@ use crate::{
 
 /// What `entries` shows for all shorter lists.
 const SHORT_LIST_ENTRIES: u64 = 1024;
-
-/// `silhouettectl` lets shorter lists halve.
-const PROTECTED_ENTRIES: u32 = 100;
 
 /// The lists in service; `None` if no leader answers, and a disk may still have them.
 pub(super) async fn ask_leader(
@@ -66,10 +63,7 @@ pub(super) fn describe(status: &mut ListStatus, entry: &ListEntry, list: &v1::Li
 
 /// The fewest keys that `silhouettectl` accepts by default in place of a list of this size.
 fn min_keys(entries: u64, rough_entries: u32) -> Option<u64> {
-    if entries > SHORT_LIST_ENTRIES {
-        return Some(entries.div_ceil(2));
-    }
-    (rough_entries >= PROTECTED_ENTRIES).then_some(rough_entries.div_ceil(2).into())
+    min_successor_entries(if entries > SHORT_LIST_ENTRIES { entries } else { rough_entries.into() })
 }
 
 pub(super) fn is_served(list: &v1::ListStatus) -> bool {

@@ -17,9 +17,9 @@ use std::{
     path::Path,
 };
 
+use silhouette_files::{PRIVATE, StagedFile};
 use silhouette_table::{simplified, words};
 use silhouette_text::{SizeLimit, decode, lines};
-use tempfile::NamedTempFile;
 
 use super::{Origin, Partition, PartitionError, error::unusable};
 use crate::{
@@ -118,23 +118,21 @@ impl Partition {
     /// If the file exists or cannot be written.
     pub fn write(&self, path: impl AsRef<Path>) -> Result<(), PartitionError> {
         let path = path.as_ref();
-        let write = || self.write_beside(path)?.persist_noclobber(path).map(drop).map_err(io::Error::from);
-        write().map_err(unusable(path))
+        self.stage(path).and_then(StagedFile::create).map_err(unusable(path))
     }
 
     /// Like [`write`](Self::write), in place of any file that is there. A link to it stays a link.
     pub(super) fn overwrite(&self, path: &Path) -> Result<(), PartitionError> {
         let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-        let write = || self.write_beside(&target)?.persist(&target).map(drop).map_err(io::Error::from);
-        write().map_err(unusable(path))
+        self.stage(&target).and_then(StagedFile::replace).map_err(unusable(path))
     }
 
-    fn write_beside(&self, path: &Path) -> io::Result<NamedTempFile> {
-        let file = NamedTempFile::new_in(path.parent().unwrap_or(path))?;
-        let mut writer = BufWriter::new(file.as_file());
-        self.write_text(&mut writer)?;
-        writer.into_inner()?.sync_all()?;
-        Ok(file)
+    fn stage<'a>(&self, path: &'a Path) -> io::Result<StagedFile<'a>> {
+        StagedFile::write(path, PRIVATE, |file| {
+            let mut writer = BufWriter::new(file);
+            self.write_text(&mut writer)?;
+            writer.flush()
+        })
     }
 
     fn write_text(&self, to: &mut impl Write) -> io::Result<()> {

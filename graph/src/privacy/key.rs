@@ -4,13 +4,9 @@
 //! edges against a plain digest, so they have a random key. The key is beside the ledger, not in it, so that the whole
 //! ledger can be given to an auditor.
 
-use std::{
-    fmt, fs,
-    io::{self, Write as _},
-    path::Path,
-};
+use std::{fmt, fs, io::Write as _, path::Path};
 
-use tempfile::NamedTempFile;
+use silhouette_files::{PRIVATE, StagedFile};
 
 use crate::migration::is_plain_digest;
 
@@ -31,15 +27,8 @@ impl Key {
         }
         let mut key = Self::default();
         getrandom::fill(&mut key.0)?;
-        key.write(&path).ok();
+        StagedFile::write(&path, PRIVATE, |file| file.write_all(&key.0)).and_then(StagedFile::create).ok();
         Ok(key)
-    }
-
-    fn write(&self, path: &Path) -> io::Result<()> {
-        let mut file = NamedTempFile::new_in(path.parent().unwrap_or(path))?;
-        file.write_all(&self.0)?;
-        file.as_file().sync_all()?;
-        file.persist_noclobber(path).map(drop).map_err(io::Error::from)
     }
 
     /// What a ledger records in place of a plain digest. It differs for each `place`, so that it does not show whether

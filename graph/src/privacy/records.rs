@@ -10,11 +10,12 @@ use std::{
     fs::{self, DirBuilder, File, OpenOptions, TryLockError},
     io::{self, Read as _, Write as _},
     ops::Not,
-    os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _},
+    os::unix::fs::{DirBuilderExt as _, MetadataExt as _},
     path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};
+use silhouette_files::{PRIVATE, replace, sync_directory};
 
 use super::{Epsilon, Features, LedgerError, plan::Purpose};
 
@@ -25,7 +26,6 @@ const RELEASES: &str = "releases";
 const ATTEMPTS: &str = "attempts.json";
 /// Only the owner of a partition may see its ledger.
 const PRIVATE_DIRECTORY: u32 = 0o700;
-const PRIVATE_FILE: u32 = 0o600;
 
 /// The first line of the file.
 #[derive(Debug, Serialize, Deserialize)]
@@ -141,8 +141,8 @@ impl Records {
             _ => unusable(path)(source),
         })?;
         let header = line(&Header { format: FORMAT, budget, part });
-        replace(&path.join(SPENT), header.as_bytes()).map_err(unusable(path))?;
-        sync_directory(path.parent()).map_err(unusable(path))
+        replace(&path.join(SPENT), PRIVATE, header.as_bytes()).map_err(unusable(path))?;
+        path.parent().map_or(Ok(()), sync_directory).map_err(unusable(path))
     }
 
     /// Opens a ledger's directory, for this process alone.
@@ -193,7 +193,7 @@ impl Records {
         match self {
             Self::Memory { attempts, .. } => *attempts = new,
             Self::Directory { path, .. } => {
-                replace(&path.join(ATTEMPTS), line(&new).as_bytes()).map_err(unusable(path))?;
+                replace(&path.join(ATTEMPTS), PRIVATE, line(&new).as_bytes()).map_err(unusable(path))?;
             }
         }
         Ok(())
@@ -207,7 +207,7 @@ impl Records {
             Self::Directory { path, spent, synced } => {
                 let line = line(entry);
                 // A release without an entry was not published: the next one takes its place, after a crash or an error.
-                let stored = replace(&release(path, number), &bytes(values))
+                let stored = replace(&release(path, number), PRIVATE, &bytes(values))
                     .and_then(|()| spent.set_len(*synced))
                     .and_then(|()| spent.write_all(line.as_bytes()))
                     .and_then(|()| spent.sync_all());
@@ -223,7 +223,9 @@ impl Records {
         self.check_place()?;
         match self {
             Self::Memory { releases, .. } => releases[number] = values.to_vec(),
-            Self::Directory { path, .. } => replace(&release(path, number), &bytes(values)).map_err(unusable(path))?,
+            Self::Directory { path, .. } => {
+                replace(&release(path, number), PRIVATE, &bytes(values)).map_err(unusable(path))?;
+            }
         }
         Ok(())
     }
@@ -236,7 +238,11 @@ impl Records {
             Self::Directory { path, .. } => {
                 let path = release(path, number);
                 // An earlier process may have ended between renaming the file and syncing its directory.
-                let bytes = sync_directory(path.parent()).and_then(|()| fs::read(&path)).map_err(unusable(&path))?;
+                let bytes = path
+                    .parent()
+                    .map_or(Ok(()), sync_directory)
+                    .and_then(|()| fs::read(&path))
+                    .map_err(unusable(&path))?;
                 let (values, _) = bytes.as_chunks();
                 (path, values.iter().copied().map(i64::from_le_bytes).collect::<Vec<_>>())
             }
@@ -289,20 +295,4 @@ fn bytes(values: &[i64]) -> Vec<u8> {
 /// A record as one line. These types have no maps with keys that JSON lacks, so it cannot fail.
 fn line(record: &impl Serialize) -> String {
     serde_json::to_string(record).unwrap_or_default() + "\n"
-}
-
-/// Writes a file so that after a crash it is there as a whole, or not at all.
-fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
-    let new = path.with_extension("new");
-    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(PRIVATE_FILE).open(&new)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&new, path)?;
-    sync_directory(path.parent())
-}
-
-fn sync_directory(path: Option<&Path>) -> io::Result<()> {
-    // The parent of a relative path's only part is empty, and means the current directory.
-    let path = path.filter(|path| !path.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    File::open(path)?.sync_all()
 }

@@ -12,17 +12,14 @@ use std::{
     io::{self, Write},
     iter,
     num::NonZeroUsize,
-    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Arc,
     time::SystemTime,
 };
 
 use bytes::Bytes;
 use parking_lot::RwLock;
+use silhouette_files::{PRIVATE, StagedFile, UNFINISHED};
 
 use super::{
     HeldRound,
@@ -32,9 +29,6 @@ use crate::{
     ids::{Digest, RoundUid},
     storage::{HeldDirectory, Keyring, StorageError, check_room, ensure_subdirectory, make_private, sync_directory},
 };
-
-/// Suffix of files that are still being written.
-const UNFINISHED: &str = ".unfinished";
 
 /// How much of an encoding is rebuilt from its matrix at a time.
 const PART_BYTES: usize = 256 << 10;
@@ -52,8 +46,6 @@ pub(super) struct EncodingFiles {
     keys: Arc<Keyring>,
     /// Held exclusively while a file in plaintext is replaced, so that no other thread reads or writes it.
     pub(super) converting: RwLock<()>,
-    /// Number of files written so far; it makes temporary names unique.
-    writes: AtomicU64,
 }
 
 impl EncodingFiles {
@@ -68,7 +60,7 @@ impl EncodingFiles {
         };
         make().map_err(StorageError::file("make", &directory))?;
         let data_directory = HeldDirectory::open(directory.parent().unwrap_or(&directory))?;
-        let files = Self { directory, data_directory, keys, converting: RwLock::default(), writes: AtomicU64::new(0) };
+        let files = Self { directory, data_directory, keys, converting: RwLock::default() };
         for path in files.list()? {
             if path.to_string_lossy().ends_with(UNFINISHED) {
                 fs::remove_file(&path).map_err(StorageError::file("remove", path))?;
@@ -145,22 +137,14 @@ impl EncodingFiles {
 
     /// Writes a file with `fill` under a temporary name, syncs and renames it.
     fn replace(&self, digest: Digest, fill: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), StorageError> {
+        let path = self.path(digest);
         // The encoder and the fetcher may both write a round that no member held.
-        let number = self.writes.fetch_add(1, Ordering::Relaxed);
-        let (path, unfinished) = (self.path(digest), self.directory.join(format!("{digest}.{number}{UNFINISHED}")));
         let write = || {
             ensure_subdirectory(&self.directory)?;
-            let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
-            fill(&mut file)?;
-            file.sync_all()?;
-            fs::rename(&unfinished, &path)
+            StagedFile::write(&path, PRIVATE, fill)?.rename()
         };
         self.data_directory.check_not_moved()?;
-        write().map_err(|error| {
-            // Frees the disk space, which may be what is missing. If this fails, the next start tries again.
-            fs::remove_file(&unfinished).ok();
-            StorageError::file("write", &path)(error)
-        })
+        write().map_err(StorageError::file("write", &path))
     }
 
     /// Makes the names of the written files durable. Only then do they count as stored.

@@ -2,12 +2,13 @@
 
 use std::{
     fs::{self, DirBuilder, File, Permissions},
-    io::{self, Write},
+    io,
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _},
     path::Path,
 };
 
 use serde::{Serialize, de::DeserializeOwned};
+pub(crate) use silhouette_files::sync_directory;
 
 use super::{
     StorageError,
@@ -30,8 +31,7 @@ pub(super) fn ensure_directory(directory: &Path) -> io::Result<()> {
     }
     DirBuilder::new().recursive(true).mode(PRIVATE).create(directory)?;
     // A directory's name is stored in its parent.
-    let above = missing.iter().filter_map(|made| made.parent());
-    above.map(|above| if above.as_os_str().is_empty() { Path::new(".") } else { above }).try_for_each(sync_directory)
+    missing.iter().filter_map(|made| made.parent()).try_for_each(sync_directory)
 }
 
 /// Like [`ensure_directory`], for a folder in the data directory. Fails if that is missing too, since it may have been moved.
@@ -62,11 +62,6 @@ pub(super) fn is_detached(file: &File, path: &Path) -> bool {
     let inode = |metadata: fs::Metadata| (metadata.dev(), metadata.ino());
     let is_other = || io::Result::Ok(inode(fs::metadata(path)?) != inode(file.metadata()?));
     is_other().unwrap_or_else(|error| !is_obstacle(&error))
-}
-
-/// Makes created and removed names in a directory durable.
-pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
-    File::open(directory)?.sync_all()
 }
 
 /// Asks Linux to drop a file from its cache, so that the next read shows what is on the disk.
@@ -109,15 +104,8 @@ pub(super) fn write<T: Serialize>(
     content: &T,
 ) -> Result<(), StorageError> {
     let path = directory.join(name);
-    let staged = directory.join(format!("{name}.new"));
     let bytes = serde_json::to_vec_pretty(content).map_err(StorageError::damaged(record))?;
-    let write = || {
-        let mut file = File::create(&staged)?;
-        file.write_all(&bytes)?;
-        file.sync_all()?;
-        fs::rename(&staged, &path)?;
-        File::open(directory)?.sync_all()
-    };
+    let write = || silhouette_files::replace(&path, silhouette_files::PUBLIC, &bytes);
     retry_on_file_limit(|| write().map_err(StorageError::file("write", path.clone())))
 }
 

@@ -14,8 +14,7 @@
 
 use std::{
     fs, io,
-    io::Write as _,
-    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _},
+    os::unix::fs::{DirBuilderExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
@@ -187,20 +186,11 @@ impl Folder {
         self.replace(&path, content, mode)
     }
 
-    /// Writes a file completely or not at all.
+    /// Writes a file completely or not at all. Callers rely on files reaching the disk in the order in which they were written.
     fn replace(&self, path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
-        let (parent, unfinished) =
-            (path.parent().unwrap_or(&self.path), path.with_added_extension("silhouettectl-unfinished"));
         self.change(path, || {
-            create_directory(parent)?;
-            // A file left by an interrupted run could have another mode.
-            remove_if_present(&unfinished)?;
-            let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(&unfinished)?;
-            file.write_all(content)?;
-            file.sync_all()?;
-            fs::rename(&unfinished, path)?;
-            // Callers rely on files reaching the disk in the order in which they were written.
-            fs::File::open(parent)?.sync_all()
+            create_directory(path.parent().unwrap_or(&self.path))?;
+            silhouette_files::replace(path, mode, content)
         })
     }
 

@@ -1,7 +1,7 @@
 //! `silhouettectl series keygen` and `series public-key`: create and read the file with a publisher's signing key.
 
 use std::{
-    fs::{self, File},
+    fs,
     io::{self, Write as _},
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
@@ -10,7 +10,7 @@ use std::{
 use clap::Args;
 use serde::Serialize;
 use silhouette_client::{Error, lists::SigningKey};
-use tempfile::NamedTempFile;
+use silhouette_files::{PRIVATE, StagedFile};
 use zeroize::Zeroizing;
 
 use crate::{
@@ -113,13 +113,7 @@ fn create(path: &Path, content: &str) -> io::Result<()> {
     if path.symlink_metadata().is_ok() {
         return Err(io::ErrorKind::AlreadyExists.into());
     }
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut unfinished = NamedTempFile::new_in(directory)?;
-    unfinished.write_all(content.as_bytes())?;
-    unfinished.as_file().sync_all()?;
-    unfinished.persist_noclobber(path)?;
-    // Readers may be given the public key at once, so a power cut must not lose the file.
-    File::open(directory)?.sync_all()
+    StagedFile::write(path, PRIVATE, |file| file.write_all(content.as_bytes()))?.create()
 }
 
 /// Reads a signing key. A file that others can read only causes a warning, since that is the default for a Secret.

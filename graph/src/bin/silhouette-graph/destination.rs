@@ -1,15 +1,15 @@
 //! A file for results. It is checked before anything is charged, and replaces nothing but an earlier result.
 
 use std::{
-    fs::{self, Permissions},
+    fs,
     io::Write as _,
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
+    os::unix::fs::MetadataExt as _,
     path::{self, Path, PathBuf},
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
+use silhouette_files::{PRIVATE, PUBLIC, StagedFile};
 use silhouette_graph::{Partition, Vertices, read_start};
-use tempfile::NamedTempFile;
 
 use crate::results::is_replaceable;
 
@@ -54,7 +54,7 @@ impl Destination {
             // A ledger has files in its own folder, and in one below that.
             ensure!(!destination.path.ancestors().take(3).any(is_ledger), "that place belongs to a ledger");
             destination.check_existing()?;
-            destination.temporary(Audience::Owner).context("its directory is not writable")?;
+            StagedFile::write(&destination.path, PRIVATE, |_| Ok(())).context("its directory is not writable")?;
             Ok(destination)
         };
         check().with_context(|| format!("cannot write {}", path.display()))
@@ -88,20 +88,14 @@ impl Destination {
 
     /// Writes the file, completely or not at all.
     pub(crate) fn write(&self, content: &[u8], audience: Audience) -> Result<()> {
+        let mode = if audience == Audience::Owner { PRIVATE } else { PUBLIC };
         let write = || {
-            let mut file = self.temporary(audience)?;
-            file.write_all(content)?;
+            let file = StagedFile::write(&self.path, mode, |file| file.write_all(content))?;
             // A run may have waited for hours since the first check.
             self.check_existing()?;
-            anyhow::Ok(file.persist(&self.path).map(drop)?)
+            anyhow::Ok(file.replace()?)
         };
         write().with_context(|| format!("cannot write {}", self.path.display()))
-    }
-
-    fn temporary(&self, audience: Audience) -> Result<NamedTempFile> {
-        let mode = if audience == Audience::Owner { 0o600 } else { 0o666 };
-        let directory = self.path.parent().unwrap_or(&self.path);
-        Ok(tempfile::Builder::new().permissions(Permissions::from_mode(mode)).tempfile_in(directory)?)
     }
 }
 

@@ -360,7 +360,7 @@ impl Deadline {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::Settings;
+    use crate::network::Settings;
 
     #[tokio::test]
     async fn no_attempt_follows_a_pause_unless_it_has_time_to_finish() {

@@ -80,6 +80,7 @@
 
 mod client;
 mod cluster;
+mod compute;
 mod error;
 mod identifier;
 pub mod lists;
@@ -91,7 +92,6 @@ mod request_id;
 mod retrieval;
 mod rounds;
 mod series;
-mod settings;
 #[cfg(test)]
 mod simulation;
 mod wait;
@@ -105,7 +105,7 @@ pub use cluster::{
 };
 pub use error::Error;
 pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid};
-pub use network::{Address, Progress};
+pub use network::{Address, Agreement, Progress};
 pub use publish::{Publish, Published};
 pub use refusal::Refusal;
 pub use request_id::RequestId;
@@ -121,7 +121,6 @@ pub use series::{
     ListSignature, Pruning, PublishHashed, PublishList, PublishStep, PublishedList, Rollback, Series, SeriesAnswers,
     UnhashedContent,
 };
-pub use settings::Agreement;
 pub use silhouette_proto::Reason;
 pub use silhouette_proto::{ElementType, RowType, RowTypeError};
 pub use wait::Wait;

@@ -11,6 +11,7 @@ mod metered;
 mod pace;
 mod pending;
 mod retrying_call;
+mod settings;
 mod waiting;
 mod web;
 
@@ -25,6 +26,8 @@ pub(crate) use link::Link;
 use pace::Pace;
 use pending::PendingCalls;
 pub(crate) use retrying_call::RetryingCall;
+pub use settings::Agreement;
+pub(crate) use settings::Settings;
 use silhouette_proto::v1::{
     Configuration, ListMembersRequest, MemberState, cluster_client::ClusterClient, retrieval_client::RetrievalClient,
     rounds_client::RoundsClient,
@@ -42,7 +45,6 @@ use crate::{
     error::Warnings,
     request,
     request::{TokenFile, with_request_id},
-    settings::Settings,
 };
 
 /// Maximum size of a message from a node: enough for an answer about rows of 1 MiB.

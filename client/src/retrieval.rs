@@ -39,7 +39,6 @@ pub(crate) use shape::inconsistent;
 use silhouette_pir::{Method as PirMethod, choose_method, choose_method_for_rounds, okvs::Encoding};
 use silhouette_proto::v1;
 pub(crate) use source::Source;
-pub(crate) use transfer::{compute, compute_here_if};
 
 use crate::{Client, Downloads, Error, Progress, RoundUid, RowType, ValueType};
 

@@ -6,8 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, RoundSpec};
 use silhouette_harness::{
     binaries::Version,
-    certificates::{Certificates, with_certificate},
-    cluster::Cluster,
+    certificates::Certificates,
+    cluster::{Cluster, with_certificate},
     configuration::Configuration,
     rounds::published_by,
 };

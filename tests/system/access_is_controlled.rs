@@ -23,8 +23,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::json;
 use silhouette_client::{Client, Mode, RoundSpec};
 use silhouette_harness::{
-    certificates::{Certificates, all_report, with_certificate},
-    cluster::Cluster,
+    certificates::{Certificates, all_report},
+    cluster::{Cluster, with_certificate},
     configuration::Configuration,
     control::Control,
     needs,

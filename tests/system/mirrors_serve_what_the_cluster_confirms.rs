@@ -18,8 +18,8 @@ use futures::future::try_join;
 use serde_json::json;
 use silhouette_client::{Agreement, Client, Mode, Reason, RoundSpec};
 use silhouette_harness::{
-    certificates::{Certificates, with_certificate},
-    cluster::Cluster,
+    certificates::Certificates,
+    cluster::{Cluster, with_certificate},
     configuration::Configuration,
     control::Control,
     node::Node,

@@ -7,9 +7,8 @@ use silhouette_tls::{ClientFiles, Connector, Dialing, ServerName, TlsError, WebT
 use super::Client;
 use crate::{
     Address, Agreement, Error,
-    network::{Network, Web},
+    network::{Network, Settings, Web},
     request::TokenFile,
-    settings::Settings,
 };
 
 /// Nodes refuse a long run of chunks below 256 bytes. From this size on, no two chunks in a row are that short.

@@ -14,8 +14,9 @@ use tokio::{
 use tonic::transport::{Channel, Endpoint};
 use tower::{ServiceExt as _, service_fn};
 
-use super::{Address, Connection, Failure, connection::Transport, failure::innermost, metered::Meter, web::WebChannel};
-use crate::settings::Settings;
+use super::{
+    Address, Connection, Failure, Settings, connection::Transport, failure::innermost, metered::Meter, web::WebChannel,
+};
 
 /// Flow-control window of a stream, so that a hint arrives at more than 64 KiB per round trip. A connection has twice as much.
 const WINDOW_BYTES: u32 = 2 << 20;

@@ -436,7 +436,7 @@ mod tests {
     use tonic_types::{ErrorDetails, StatusExt as _};
 
     use super::*;
-    use crate::{Reason, settings::Settings};
+    use crate::{Reason, network::Settings};
 
     #[tokio::test]
     async fn a_call_with_too_little_time_asks_no_node_and_reports_the_last_refusal() {

@@ -13,8 +13,8 @@ use tonic::Streaming;
 use super::Chunks;
 use crate::{
     Error, Progress, Reason, RoundUid,
+    compute::compute,
     network::{Address, Connection, Failure, Network, RetryingCall, rounds},
-    retrieval::compute,
 };
 
 /// Number of messages in a stream besides its chunks: the header and the commit.

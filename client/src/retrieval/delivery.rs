@@ -5,8 +5,8 @@ use std::sync::Arc;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use silhouette_pir::Decryptor;
 
-use super::{CachedRound, Cost, Method, Source, Traffic, queries::UnopenedAnswers, transfer::compute};
-use crate::Error;
+use super::{CachedRound, Cost, Method, Source, Traffic, queries::UnopenedAnswers};
+use crate::{Error, compute::compute};
 
 /// The value of each key in one round.
 type Values = Vec<Option<Vec<u8>>>;

@@ -7,9 +7,10 @@ use silhouette_pir::okvs::{Encoding, file_hasher};
 use silhouette_proto::{PlainPairs, v1::DownloadEncodingRequest};
 use tokio::time::timeout;
 
-use super::{RoundCache, Shape, transfer::compute};
+use super::{RoundCache, Shape};
 use crate::{
     Agreement, Phase, Round, RoundUid,
+    compute::compute,
     network::{Call, Network, RetryingCall, retrieval},
 };
 

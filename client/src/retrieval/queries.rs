@@ -14,11 +14,11 @@ use super::{
     CachedRound, Source,
     electorate::{Electorate, Question, Turnout},
     shape::inconsistent,
-    transfer::{compute, compute_here_if},
     window::Window,
 };
 use crate::{
     Error,
+    compute::{compute, compute_here_if},
     network::{Call, Connection, Network, retrieval},
 };
 

@@ -7,16 +7,13 @@ use bytes::Bytes;
 use silhouette_lookup::{Assembly, Description, Inconsistency};
 use silhouette_pir::Decryptor;
 use silhouette_proto::v1::{DownloadEncodingRequest, DownloadEncodingResponse, GetHintResponse};
-#[cfg(not(test))]
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tonic::{Response, Status, Streaming};
 
 use super::{Shape, download::Download, shape::inconsistent};
-#[cfg(test)]
-use crate::simulation::spawn_blocking;
 use crate::{
     Agreement, Error,
+    compute::compute,
     network::{Address, Call, Connection, Failure, Network, RetryingCall, Route, retrieval},
 };
 
@@ -57,20 +54,6 @@ pub(super) async fn fetch_encoding(
     };
     let check = move |bytes| Download::read(&shape, bytes);
     fetch(network, agreement, object, open, check, report).await
-}
-
-/// Runs CPU-intensive work on a separate thread, so that it does not block connections.
-pub(crate) async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Error> {
-    spawn_blocking(work).await.map_err(|error| Error::inconsistent("a computation", error.to_string()))
-}
-
-/// Like [`compute`], but stays on this thread if the work takes about a millisecond at most, since changing threads would add a
-/// tenth to that. Only public sizes may decide which it is.
-pub(crate) async fn compute_here_if<T: Send + 'static>(
-    is_brief: bool,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Error> {
-    if is_brief { Ok(work()) } else { compute(work).await }
 }
 
 /// A message that carries a part of an object.

@@ -17,11 +17,10 @@ use tokio_util::task::AbortOnDropHandle;
 use super::{Series, now_ms};
 use crate::{
     Error, Mode, Reason,
-    network::{Backoff, Route},
+    network::{Backoff, Route, Settings},
     refusal::TryAgain,
     request::{random_fraction, with_request_id},
     retrieval::{CachedList, Source, choose_list},
-    settings::Settings,
 };
 
 /// How long a lookup waits for servers before it reads a verified copy. It is enough to pass a silent server by.

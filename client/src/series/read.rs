@@ -19,9 +19,10 @@ use super::{
 };
 use crate::{
     Agreement, Answers, Error, Method, Mode, Progress, Shape, ValueType,
+    compute::compute_here_if,
     network::{Network, Route},
     request::with_request_id,
-    retrieval::{CachedList, Cost, Delivery, Source, ask_parts, check_room_for_keys, compute_here_if},
+    retrieval::{CachedList, Cost, Delivery, Source, ask_parts, check_room_for_keys},
 };
 
 /// Queries are sent early only if they make a server read at most this many bytes, which takes it about 0.2 seconds. Beside longer

@@ -10,6 +10,7 @@
 //!
 //! A file that could be read in two ways is refused, or read with a [doubt](Reading::doubts).
 
+mod body;
 mod columns;
 mod content;
 mod doubts;

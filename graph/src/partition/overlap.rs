@@ -3,10 +3,11 @@
 use std::{
     cell::LazyCell,
     collections::HashSet,
+    fs, io,
     path::{self, Path, PathBuf},
 };
 
-use super::{Origin, Partition, PartitionError, error::unusable, split::files_in};
+use super::{Origin, Partition, PartitionError, error::unusable};
 use crate::Ledger;
 
 impl Partition {
@@ -44,4 +45,12 @@ pub(super) fn check_new_ledgers(parts: &[&Partition], path: &Path) -> Result<(),
     let is_other_ledger =
         |file: &&PathBuf| **file == Partition::ledger_of(file) && **file != Partition::ledger_of(&path);
     files.iter().filter(is_other_ledger).find_map(conflict).map_or(Ok(()), Err)
+}
+
+/// The entries of a directory, sorted.
+pub(super) fn files_in(directory: &Path) -> Result<Vec<PathBuf>, PartitionError> {
+    let list = || fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>();
+    let mut files = list().map_err(unusable(directory))?;
+    files.sort_unstable();
+    Ok(files)
 }

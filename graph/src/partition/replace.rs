@@ -10,8 +10,9 @@ use std::{
 use super::{
     Partition, PartitionError,
     error::unusable,
+    overlap::files_in,
     read_start,
-    split::{check_name, files_in, paths_of},
+    split::{check_name, paths_of},
 };
 use crate::{Epsilon, Ledger, LedgerError};
 

@@ -2,11 +2,15 @@
 
 use std::{
     collections::BTreeMap,
-    fs, io,
+    fs,
     path::{self, Path, PathBuf},
 };
 
-use super::{Origin, Partition, PartitionError, error::unusable, overlap::check_new_ledgers};
+use super::{
+    Origin, Partition, PartitionError,
+    error::unusable,
+    overlap::{check_new_ledgers, files_in},
+};
 use crate::{Epsilon, Ledger};
 
 impl Partition {
@@ -139,12 +143,4 @@ pub(super) fn paths_of(parts: &[(String, Partition)], directory: &Path) -> Resul
         Ok(directory.join(format!("{worker}.txt")))
     };
     parts.iter().map(path).collect()
-}
-
-/// The entries of a directory, sorted.
-pub(super) fn files_in(directory: &Path) -> Result<Vec<PathBuf>, PartitionError> {
-    let list = || fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>();
-    let mut files = list().map_err(unusable(directory))?;
-    files.sort_unstable();
-    Ok(files)
 }

@@ -4,12 +4,12 @@ use std::{mem, path::PathBuf, pin::pin, process, time::Duration};
 
 use parking_lot::Mutex;
 use pyo3::{exceptions::PyValueError, prelude::*, types::PyList};
-use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, Mode, RoundName, RoundUid, ValueType};
+use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, RoundName, RoundUid, ValueType};
 
 use crate::{
     calls::{Progress, Started, log_warning, start},
     errors::raise,
-    rounds::{DataClass, Name, Spec, Timeout, seconds},
+    rounds::{DataClass, Name, Spec, Timeout, read_mode, seconds},
     series::{Series, parse_public_key},
     values::{Listing, Pair, Pairs, RoundType, Values, encode_keys, encode_pairs, is_row_type, named_type},
 };
@@ -298,16 +298,6 @@ pub(crate) fn encode_publication(
     encode_pairs(pairs, named_type(value_type)?)?
         .for_round(RoundType::of(&spec), is_row_type(value_type)?)
         .map_err(raise)
-}
-
-/// How values are read, by its name in Python.
-pub(crate) fn read_mode(name: &str) -> PyResult<Mode> {
-    match name {
-        "auto" => Ok(Mode::Auto),
-        "pir" => Ok(Mode::Pir),
-        "download" => Ok(Mode::Download),
-        _ => Err(PyValueError::new_err(format!("mode is one of auto, pir, download, not {name:?}"))),
-    }
 }
 
 /// Makes a call, and logs once if it has to wait for room in the cluster, since no timeout ends that.

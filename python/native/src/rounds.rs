@@ -7,7 +7,9 @@ use pyo3::{
     prelude::*,
     types::{IntoPyDict as _, PyDict, PyList, PyString, PyTuple},
 };
-use silhouette_client::{HashedList, Phase, Published, Round, RoundName, RoundOption, RoundSpec, ValueLength, Workers};
+use silhouette_client::{
+    HashedList, Mode, Phase, Published, Round, RoundName, RoundOption, RoundSpec, ValueLength, Workers,
+};
 
 use crate::values::{RoundType, named_type, row_type};
 
@@ -231,5 +233,15 @@ impl<'py> IntoPyObject<'py> for DataClass<Published> {
         let fields = [("already", already)].into_py_dict(py)?;
         fields.set_item("pairs", pairs)?;
         create(py, "Published", &fields)
+    }
+}
+
+/// How values are read, by its name in Python.
+pub(crate) fn read_mode(name: &str) -> PyResult<Mode> {
+    match name {
+        "auto" => Ok(Mode::Auto),
+        "pir" => Ok(Mode::Pir),
+        "download" => Ok(Mode::Download),
+        _ => Err(PyValueError::new_err(format!("mode is one of auto, pir, download, not {name:?}"))),
     }
 }

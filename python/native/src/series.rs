@@ -8,10 +8,9 @@ use silhouette_client::{
 
 use crate::{
     calls::{Progress, Started, start},
-    client::read_mode,
     errors::{Failure, raise},
     lists::{Entries, SigningKey},
-    rounds::{DataClass, retention, seconds},
+    rounds::{DataClass, read_mode, retention, seconds},
     values::{Pairs, RoundType, Values, encode_keys, encode_pairs, named_type},
 };
 

@@ -1,7 +1,7 @@
 //! Files and directories with a member's data: private to their owner, and durable across a power failure.
 
 use std::{
-    fs::{self, DirBuilder, File, Permissions},
+    fs::{self, DirBuilder, File, Permissions, TryLockError},
     io,
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _},
     path::Path,
@@ -15,6 +15,8 @@ use super::{
     error::{is_obstacle, retry_on_file_limit},
 };
 
+/// Name of the file that is locked while the directory is open.
+pub(super) const LOCK_FILE: &str = "lock";
 /// Mode of directories that only their owner may access.
 const PRIVATE: u32 = 0o700;
 
@@ -49,6 +51,29 @@ pub(crate) fn make_private(directory: &Path) -> io::Result<()> {
     match fs::set_permissions(directory, Permissions::from_mode(PRIVATE)) {
         Err(error) if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Unsupported) => Ok(()),
         set => set,
+    }
+}
+
+/// Locks the directory against other processes and other stores in this process.
+pub(super) fn lock(directory: &Path) -> Result<File, StorageError> {
+    let path = directory.join(LOCK_FILE);
+    let file =
+        File::options().create(true).truncate(false).write(true).open(&path).map_err(write_error(directory, "lock"))?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(StorageError::Locked { directory: directory.to_owned() }),
+        Err(TryLockError::Error(error)) => Err(StorageError::file("lock", path)(error)),
+    }
+}
+
+/// Maps errors about a read-only directory to [`StorageError::ReadOnly`].
+pub(super) fn write_error(directory: &Path, action: &'static str) -> impl FnOnce(io::Error) -> StorageError {
+    let directory = directory.to_owned();
+    move |source| match source.kind() {
+        io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::PermissionDenied => {
+            StorageError::ReadOnly { directory, source }
+        }
+        _ => StorageError::File { action, path: directory, source },
     }
 }
 

@@ -7,9 +7,9 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Identity, StorageError, Store, identity,
-    store::{LOCK_FILE, lock},
-    watermark,
+    Identity, StorageError, Store,
+    files::{LOCK_FILE, lock},
+    identity, watermark,
 };
 
 /// What was damaged, and is written again.

@@ -1,8 +1,7 @@
 //! The open data directory.
 
 use std::{
-    fs::{self, File, TryLockError},
-    io,
+    fs::{self, File},
     path::Path,
     sync::{Arc, OnceLock, atomic::AtomicBool},
     time::Duration,
@@ -17,7 +16,7 @@ use super::{
     disk_space::{DiskSpace, Reserve},
     fence,
     fence::Fence,
-    files::{bytes_below, ensure_directory, is_detached, make_private, sync_directory},
+    files::{LOCK_FILE, bytes_below, ensure_directory, is_detached, lock, make_private, sync_directory, write_error},
     integrity::StorageDamage,
     journal::Journals,
     keys::Keyring,
@@ -29,8 +28,6 @@ use crate::{
     state::State,
 };
 
-/// Name of the file that is locked while the directory is open.
-pub(super) const LOCK_FILE: &str = "lock";
 /// Name of the folder with the keys of rounds.
 pub(super) const KEYS_FOLDER: &str = "keys";
 
@@ -370,27 +367,4 @@ fn probe(directory: &Path) -> Result<(), StorageError> {
         fs::remove_file(&path)
     };
     write().map_err(write_error(directory, "write"))
-}
-
-/// Locks the directory against other processes and other stores in this process.
-pub(super) fn lock(directory: &Path) -> Result<File, StorageError> {
-    let path = directory.join(LOCK_FILE);
-    let file =
-        File::options().create(true).truncate(false).write(true).open(&path).map_err(write_error(directory, "lock"))?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(StorageError::Locked { directory: directory.to_owned() }),
-        Err(TryLockError::Error(error)) => Err(StorageError::file("lock", path)(error)),
-    }
-}
-
-/// Maps errors about a read-only directory to [`StorageError::ReadOnly`].
-pub(super) fn write_error(directory: &Path, action: &'static str) -> impl FnOnce(io::Error) -> StorageError {
-    let directory = directory.to_owned();
-    move |source| match source.kind() {
-        io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::PermissionDenied => {
-            StorageError::ReadOnly { directory, source }
-        }
-        _ => StorageError::File { action, path: directory, source },
-    }
 }

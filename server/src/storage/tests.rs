@@ -19,7 +19,7 @@ use std::{
 use content::{SECRET, chunk, chunk_key, command, empty_state, entry, start, state_with_secret, uid};
 use raft::prelude::{Entry, HardState, SnapshotMetadata};
 
-use super::{Identity, StorageError, Store, StoredState, store::write_error};
+use super::{Identity, StorageError, Store, StoredState, files::write_error};
 use crate::{
     ids::{Digest, LogIndex, MemberId, RoundUid, Term},
     state::{Command, State},

@@ -11,8 +11,6 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 use parking_lot::Mutex;
 
-use super::isolation::Machine;
-
 /// Ports for nodes. They are below those that Linux and macOS give to outgoing connections, which could otherwise take
 /// the port of a stopped node.
 const PORTS: Range<u16> = 12_000..27_000;
@@ -30,16 +28,6 @@ impl Addresses {
     /// Three free ports of `host`.
     pub fn free_at(host: IpAddr) -> Result<Self> {
         Ok(Self { client: free_port(host)?, peer: free_port(host)?, http: free_port(host)? })
-    }
-
-    /// The default ports of a machine.
-    pub fn at(machine: &Machine) -> Result<Self> {
-        let (client, peer) = (machine.client_host().parse()?, machine.peer_host().parse()?);
-        Ok(Self {
-            client: SocketAddr::new(client, 7601),
-            peer: SocketAddr::new(peer, 7602),
-            http: SocketAddr::new(client, 7603),
-        })
     }
 }
 

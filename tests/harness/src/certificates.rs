@@ -1,10 +1,6 @@
 //! The certificates of a test's cluster, created by `silhouettectl`.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{fs, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, ClientBuilder};
@@ -105,12 +101,6 @@ impl Certificates {
     pub fn client(&self, endpoints: Vec<String>) -> ClientBuilder {
         Client::builder().endpoints(endpoints).ca_certificate(self.path("ca.crt"))
     }
-}
-
-/// Adds the certificate in a directory to a client.
-pub fn with_certificate(client: ClientBuilder, directory: &Path) -> ClientBuilder {
-    let client = client.ca_certificate(directory.join("ca.crt"));
-    client.certificate(directory.join("tls.crt"), directory.join("tls.key"))
 }
 
 /// Waits until every node reports this TLS state.

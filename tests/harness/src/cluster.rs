@@ -15,12 +15,11 @@ use tokio::time::timeout;
 use super::{
     addresses::{Addresses, free_port, own_host},
     binaries::Version,
-    certificates::with_certificate,
     configuration::Configuration,
     control::Control,
     hanging_syncs::HangingSyncs,
-    isolation,
     links::Links,
+    machine::machines,
     node::Node,
     process::raise_open_file_limit,
     waiting::eventually,
@@ -106,7 +105,7 @@ impl Cluster {
     /// A ready cluster of three nodes in separate network namespaces. Call it in an isolated test.
     pub async fn on_machines(configuration: Configuration) -> Result<Self> {
         let mut cluster = Self::empty(configuration)?;
-        for machine in isolation::machines(3)? {
+        for machine in machines(3)? {
             let node = Node::on_machine(cluster.folder().join(machine.name()), machine, &cluster.configuration)?;
             cluster.nodes.push(node);
         }
@@ -413,4 +412,10 @@ impl Drop for Cluster {
         }
         eprintln!("--- everything is kept in {}", folder.keep().display());
     }
+}
+
+/// Adds the certificate in a directory to a client.
+pub fn with_certificate(client: ClientBuilder, directory: &Path) -> ClientBuilder {
+    let client = client.ca_certificate(directory.join("ca.crt"));
+    client.certificate(directory.join("tls.crt"), directory.join("tls.key"))
 }

@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 
 use super::{
-    namespaces::{self, ip, mount_tmpfs, run},
+    namespaces::{self, mount_tmpfs, run},
     needs::Need,
     node::Node,
     waiting::eventually,
@@ -29,73 +29,6 @@ pub fn isolated<T: AsyncFnOnce() -> Result<()> + Send + 'static>(test: T) -> Res
     };
     let thread = std::thread::Builder::new().name("isolated".to_owned()).spawn(body)?;
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-}
-
-/// A network namespace that acts as a node's machine. It has one link to its peers and one to clients, so that it can
-/// be cut off from its peers and still be probed.
-#[derive(Debug, Clone)]
-pub struct Machine {
-    number: u8,
-}
-
-/// The two switches, each with the prefix of its network.
-const PEERS: (&str, &str) = ("peers", "10.11.0");
-const CLIENTS: (&str, &str) = ("clients", "10.12.0");
-
-/// Creates the switches and this many machines. Call once in an isolated test.
-pub fn machines(count: u8) -> Result<Vec<Machine>> {
-    for (switch, network) in [PEERS, CLIENTS] {
-        ip(&format!("link add {switch} type bridge"))?;
-        ip(&format!("addr add {network}.254/24 dev {switch}"))?;
-        ip(&format!("link set {switch} up"))?;
-    }
-    (1..=count).map(Machine::new).collect()
-}
-
-impl Machine {
-    fn new(number: u8) -> Result<Self> {
-        let machine = Self { number };
-        let name = machine.name();
-        ip(&format!("netns add {name}"))?;
-        ip(&format!("-n {name} link set lo up"))?;
-        for (switch, network) in [PEERS, CLIENTS] {
-            let cable = machine.cable(switch);
-            ip(&format!("link add {cable} type veth peer name {switch} netns {name}"))?;
-            ip(&format!("link set {cable} master {switch} up"))?;
-            ip(&format!("-n {name} addr add {network}.{number}/24 dev {switch}"))?;
-            ip(&format!("-n {name} link set {switch} up"))?;
-        }
-        Ok(machine)
-    }
-
-    /// Its name for `ip netns exec`.
-    pub fn name(&self) -> String {
-        format!("node{}", self.number)
-    }
-
-    /// Its address among peers.
-    pub fn peer_host(&self) -> String {
-        format!("{}.{}", PEERS.1, self.number)
-    }
-
-    /// Its address for clients and probes.
-    pub fn client_host(&self) -> String {
-        format!("{}.{}", CLIENTS.1, self.number)
-    }
-
-    /// Disconnects it from its peers.
-    pub fn cut(&self) -> Result<()> {
-        ip(&format!("link set {} down", self.cable(PEERS.0)))
-    }
-
-    /// Connects it to its peers again.
-    pub fn heal(&self) -> Result<()> {
-        ip(&format!("link set {} up", self.cable(PEERS.0)))
-    }
-
-    fn cable(&self, switch: &str) -> String {
-        format!("{switch}{}", self.number)
-    }
 }
 
 /// A small disk of its own for one folder. It vanishes when this is dropped, with everything on it.

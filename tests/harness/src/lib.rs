@@ -32,6 +32,7 @@ pub mod hanging_syncs;
 pub mod isolation;
 pub mod keys;
 pub mod links;
+pub mod machine;
 mod namespaces;
 pub mod needs;
 pub mod node;

@@ -15,7 +15,7 @@ use super::{
     addresses::Addresses,
     binaries::Version,
     configuration::Configuration,
-    isolation::Machine,
+    machine::Machine,
     power::LoopDisk,
     probe::{self, Response},
     process::{Memory, Process},
@@ -79,7 +79,7 @@ impl Node {
 
     /// A node that runs in the network namespace of `machine`.
     pub fn on_machine(folder: PathBuf, machine: Machine, configuration: &Configuration) -> Result<Self> {
-        let mut node = Self::new(folder, Addresses::at(&machine)?, configuration)?;
+        let mut node = Self::new(folder, machine.addresses()?, configuration)?;
         node.machine = Some(machine);
         Ok(node)
     }

@@ -6,10 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
 use silhouette_client::{Mode, Series, lists::Verdict};
 use silhouette_harness::{
-    SlowLink,
-    certificates::{Certificates, with_certificate},
-    configuration::Configuration,
-    waiting::eventually,
+    SlowLink, certificates::Certificates, cluster::with_certificate, configuration::Configuration, waiting::eventually,
 };
 use silhouette_tests::system::recording::RecordingRelay;
 

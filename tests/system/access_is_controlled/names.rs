@@ -5,11 +5,8 @@ use std::{fs, path::Path, time::SystemTime};
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, RoundSpec};
 use silhouette_harness::{
-    certificates::{Certificates, with_certificate},
-    configuration::Configuration,
-    control::Control,
-    rounds::published_by,
-    waiting::eventually,
+    certificates::Certificates, cluster::with_certificate, configuration::Configuration, control::Control,
+    rounds::published_by, waiting::eventually,
 };
 use silhouette_tls::Revocation;
 

@@ -6,7 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use silhouette_client::{Client, Mode, RoundSpec};
 use silhouette_harness::{
-    certificates::{all_report, with_certificate},
+    certificates::all_report,
+    cluster::with_certificate,
     rounds::{check_answers, published_by},
     waiting::eventually,
 };

@@ -3,9 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Client, Method, Mode, RoundSpec};
 use silhouette_harness::{
-    certificates::{Certificates, with_certificate},
-    configuration::Configuration,
-    waiting::eventually,
+    certificates::Certificates, cluster::with_certificate, configuration::Configuration, waiting::eventually,
 };
 
 use super::{PERMISSIONS, anonymous, reason, secured};

@@ -15,9 +15,10 @@ use super::{PublishStep, Publisher};
 use crate::{
     Error, Limits, Progress, PublishedList, Reason, Refusal, Round, RoundSpec,
     client::{Listing, PartOptions},
+    compute::compute,
     network::{self, Call},
     publish::Chunks,
-    retrieval::{compute, describe_for_manifest, download_table, inconsistent},
+    retrieval::{describe_for_manifest, download_table, inconsistent},
     rounds::value_type_to_wire,
     series::{
         Baseline, Pruning, now_ms,

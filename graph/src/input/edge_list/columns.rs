@@ -6,14 +6,11 @@ use silhouette_table::{Column, MISQUOTED, MISSING, is_number, is_word};
 use silhouette_text::lines;
 
 use super::{
-    EdgeList, EdgeListError, Hints, Read, Reading,
-    doubts::{self, MIN_ROWS},
-    ends, titles,
+    EdgeList, EdgeListError, Read, Reading,
+    body::{Body, MIN_ROWS, weight},
+    doubts, ends, titles,
 };
-use crate::{
-    input::table::{Row, Table},
-    vertices::number,
-};
+use crate::{input::table::Row, vertices::number};
 
 /// The columns with the two ends of an edge: their names, as in `from,to`, or their numbers from 1, as in `2,3`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,31 +72,7 @@ impl fmt::Display for Columns {
     }
 }
 
-/// The rows of a table below its header row.
-#[derive(Debug)]
-pub(super) struct Body<'t, 'a> {
-    pub(super) table: &'t Table<'a>,
-    /// A name for each column, or none at all. That of row numbers is empty.
-    pub(super) titles: Vec<Cow<'a, str>>,
-    /// The last line that is not a part of the body.
-    pub(super) above: usize,
-    /// The first rows; a file has at least one.
-    pub(super) sample: Vec<Row<'a>>,
-    pub(super) hints: Hints<'t>,
-}
-
 impl<'a> Body<'_, 'a> {
-    pub(super) fn rows(&self) -> impl Iterator<Item = Row<'a>> {
-        let rows = self.table.rows().filter(|row| row.line > self.above);
-        // A table in memory has no text, and only its sample.
-        rows.chain(self.sample.iter().filter(|_| self.table.text.is_empty()).cloned())
-    }
-
-    /// Whether the first column numbers the rows.
-    pub(super) fn has_row_numbers(&self) -> bool {
-        [0, 1].iter().any(|&first| self.sample.iter().zip(first..).all(|(row, at)| number(&row.fields[0]) == Some(at)))
-    }
-
     /// The columns of the ends, and the doubts about them.
     pub(super) fn choose(&self) -> Result<([usize; 2], Vec<String>), EdgeListError> {
         const DOUBT: &str = "the column titles leave open which columns are the ends of an edge; if these are \
@@ -139,8 +112,8 @@ impl<'a> Body<'_, 'a> {
 
     /// Whether a column says only yes or no.
     fn is_binary(&self, column: usize) -> bool {
-        let has = |answer| self.cells(column).any(|cell| doubts::weight(cell) == Some(answer));
-        self.cells(column).all(|cell| matches!(doubts::weight(cell), Some(0.0 | 1.0)))
+        let has = |answer| self.cells(column).any(|cell| weight(cell) == Some(answer));
+        self.cells(column).all(|cell| matches!(weight(cell), Some(0.0 | 1.0)))
             && (has(0.0) && has(1.0) || self.sample.len() >= MIN_ROWS)
     }
 

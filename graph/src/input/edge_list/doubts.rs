@@ -7,14 +7,11 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::{
     Shape,
-    columns::Body,
+    body::{Body, MIN_ROWS, weight},
     ends::is_id,
     titles::{self, WEIGHTS, is_attribute},
 };
 use crate::{Vertices, input::table::Row, vertices::find_alike};
-
-/// The values of fewer rows show nothing about their columns.
-pub(super) const MIN_ROWS: usize = 6;
 
 /// Checks the two columns that were taken for the ends of a table's edges.
 pub(super) fn about_columns(body: &Body<'_, '_>, ends: [usize; 2]) -> Vec<String> {
@@ -123,15 +120,6 @@ fn is_sorted(rows: &[Row<'_>], column: usize) -> bool {
 /// The share of all values that are in both columns.
 fn overlap(one: &HashSet<&str>, other: &HashSet<&str>) -> f64 {
     one.intersection(other).count() as f64 / one.union(other).count().max(1) as f64
-}
-
-/// Reads a weight, or an entry of a matrix.
-pub(super) fn weight(field: &str) -> Option<f64> {
-    match &*field.to_lowercase() {
-        "" | "false" => Some(0.0),
-        "true" => Some(1.0),
-        field => field.replacen(',', ".", 1).parse().ok(),
-    }
 }
 
 /// Points out names that may be one vertex, several, or none. Declaring a name settles that, unless nobody would choose it:

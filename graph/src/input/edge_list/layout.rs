@@ -9,7 +9,10 @@ use silhouette_table::{Keys, Layout, MISQUOTED, RowError};
 use silhouette_text::lines;
 
 use super::{
-    Columns, EdgeList, EdgeListError, Hints, Read, Reading, columns::Body, doubts::weight, ends, formats::NETWORKX,
+    Columns, EdgeList, EdgeListError, Hints, Read, Reading,
+    body::{Body, weight},
+    ends,
+    formats::NETWORKX,
     metis::is_metis,
 };
 use crate::{

@@ -4,11 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use silhouette_tls::Connector;
 
-use crate::{
-    Address,
-    network::{Dialer, Web},
-    request::TokenFile,
-};
+use super::{Address, Dialer, Web};
+use crate::request::TokenFile;
 
 /// How many nodes must give the same description of a round, and the same answer to a query, before a client trusts it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

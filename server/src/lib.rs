@@ -19,7 +19,6 @@ mod date_header;
 pub mod encoding;
 pub mod error;
 mod http_api;
-pub mod ids;
 pub(crate) mod limits;
 mod mirror;
 pub mod node;
@@ -27,8 +26,9 @@ pub(crate) mod peer_api;
 pub mod process;
 pub mod readiness;
 mod sealing;
-pub mod state;
 pub mod storage;
 mod tasks;
 pub mod telemetry;
 pub mod transport;
+
+pub use silhouette_state::{self as state, ids};

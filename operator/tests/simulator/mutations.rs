@@ -6,7 +6,7 @@
 //! - `one-change-at-a-time`, `the-leader-is-not-removed`, `learners-have-caught-up`, `the-result-has-a-quorum`:
 //!   `check_change` and `propose_change` of `server/src/consensus/raft_thread/leading.rs`, with `check_result` of
 //!   `membership.rs` there;
-//! - `rounds-keep-a-quorum`: `check_membership` of `server/src/state/apply/members.rs`;
+//! - `rounds-keep-a-quorum`: `check_membership` of `server/state/src/apply/members.rs`;
 //! - `the-budget-is-in-force`: the API server's Eviction, which refuses with 429 until the budget's controller has
 //!   processed the current spec.
 //!

@@ -200,7 +200,7 @@ pub(super) fn change_members(
                 learners.remove(&member.0);
                 removes_leader |= votes && cluster.leader == Some(member.0);
                 if votes && cluster.rounds_at_risk_until > world.now {
-                    // A minority would hold a round: `check_membership` of `server/src/state/apply/members.rs`.
+                    // A minority would hold a round: `check_membership` of `server/state/src/apply/members.rs`.
                     return Ok(Err(Refused::Change(Reason::ChangeUnsafe)));
                 }
             }

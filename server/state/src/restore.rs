@@ -57,7 +57,7 @@ impl StoredRounds {
     }
 
     /// Keys of the chunks of all rounds.
-    pub(crate) fn chunk_keys(&self) -> Vec<ChunkKey> {
+    pub fn chunk_keys(&self) -> Vec<ChunkKey> {
         let secrets = self.whole.iter().filter_map(|(record, secret)| Some((record.uid, secret.as_ref()?)));
         secrets.flat_map(|(uid, secret)| secret.chunk_keys(uid)).collect()
     }

@@ -135,7 +135,7 @@ fn served_bytes(plan: &Plan) -> u64 {
 }
 
 /// Memory that a finished encoding takes until it is laid out for queries, as on a mirror.
-pub(crate) fn loading_bytes(plan: &Plan, threads: u32) -> u64 {
+pub fn loading_bytes(plan: &Plan, threads: u32) -> u64 {
     served_bytes(plan).saturating_add(hint_working_bytes(plan, threads))
 }
 
@@ -182,7 +182,7 @@ impl State {
     }
 
     /// The number of pairs for which a new round with this spec would reserve memory.
-    pub(crate) fn pair_limit_of(&self, spec: &RoundSpec) -> u64 {
+    pub fn pair_limit_of(&self, spec: &RoundSpec) -> u64 {
         spec.pair_limit(self.limits_for(spec).as_deref().unwrap_or(&self.cluster.limits))
     }
 
@@ -194,7 +194,7 @@ impl State {
     }
 
     /// Rejects a round that does not fit into the members' memory.
-    pub(crate) fn admit(&self, id: &RoundId, bytes: u64) -> Result<(), Rejection> {
+    pub fn admit(&self, id: &RoundId, bytes: u64) -> Result<(), Rejection> {
         let budget = self.memory_budget_bytes().ok_or(Rejection::ClusterForming)?;
         let limit = budget.saturating_sub(self.reserved_bytes());
         if bytes > limit {

@@ -20,11 +20,11 @@ const MIN_CHOSEN_BYTES: u32 = 8;
 const MAX_CHOSEN_BYTES: u32 = 1 << 10;
 
 impl RoundSpec {
-    pub(crate) fn chooses_length(&self) -> bool {
+    pub fn chooses_length(&self) -> bool {
         self.choices.is_some_and(|choices| choices.length)
     }
 
-    pub(crate) fn chooses_hint(&self) -> bool {
+    pub fn chooses_hint(&self) -> bool {
         self.choices.is_some_and(|choices| choices.hint)
     }
 

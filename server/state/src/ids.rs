@@ -44,7 +44,7 @@ number!(
 
 impl MemberId {
     /// The member that founds a cluster.
-    pub(crate) const FOUNDER: Self = Self(1);
+    pub const FOUNDER: Self = Self(1);
 }
 
 impl ClusterTime {

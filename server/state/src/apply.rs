@@ -277,7 +277,7 @@ impl State {
 
     /// Rejects a round that does not exist yet, unless it can be started at `now`. A leader asks this before it proposes the start,
     /// so that a refusal takes neither a log entry nor a key.
-    pub(crate) fn check_new_round(&self, id: &RoundId, spec: &RoundSpec, now: ClusterTime) -> Result<(), Rejection> {
+    pub fn check_new_round(&self, id: &RoundId, spec: &RoundSpec, now: ClusterTime) -> Result<(), Rejection> {
         if self.is_retired(id, now) {
             return Err(Rejection::RoundIdRetired { id: id.clone() });
         }

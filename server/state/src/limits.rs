@@ -81,10 +81,10 @@ impl Default for Limits {
 
 /// A chunk becomes an entry of the Raft log, which is sent in one message and must stay far below the size limit for
 /// messages.
-pub(crate) const MAX_CHUNK_BYTES: u64 = MEBIBYTE;
+pub const MAX_CHUNK_BYTES: u64 = MEBIBYTE;
 
 /// Ten years. Longer times are mistakes.
-pub(crate) const MAX_MS: u64 = 10 * 365 * DAY_MS;
+pub const MAX_MS: u64 = 10 * 365 * DAY_MS;
 
 /// A limit that can change. Its least value is 1.
 struct ChangeableLimit {

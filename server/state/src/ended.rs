@@ -15,7 +15,7 @@ use crate::ids::{ClusterTime, LogIndex, RoundId, RoundUid};
 const BUDGET_BYTES_PER_ENDED_ROUND: u64 = 3_000;
 
 /// A start waits for a round to end, or for a name to be freed, if that is expected within this time.
-pub(crate) const SOON_MS: u64 = 10_000;
+pub const SOON_MS: u64 = 10_000;
 
 impl State {
     /// A round in any phase, including [`Phase::Ended`]. Calls from users need [`State::live_round`].
@@ -24,7 +24,7 @@ impl State {
     }
 
     /// Whether [`State::round`] would find the round.
-    pub(crate) fn has_round(&self, uid: RoundUid) -> bool {
+    pub fn has_round(&self, uid: RoundUid) -> bool {
         self.rounds.contains_key(&uid) || self.tombstones.get(uid).is_some()
     }
 
@@ -52,12 +52,12 @@ impl State {
 
     /// The number of ended rounds at which a leader refuses new ones; `None` until every voter has registered. Applying an entry
     /// must not depend on it, since it is not part of any cluster version.
-    pub(crate) fn ended_round_limit(&self) -> Option<u64> {
+    pub fn ended_round_limit(&self) -> Option<u64> {
         Some((self.memory_budget_bytes()? / BUDGET_BYTES_PER_ENDED_ROUND).max(1))
     }
 
     /// Whether one of the selected rounds expires soon, or has just ended, which suggests that workers delete rounds as they go.
-    pub(crate) fn are_rounds_ending(&self, now: ClusterTime, is_selected: impl Fn(&RoundId) -> bool) -> bool {
+    pub fn are_rounds_ending(&self, now: ClusterTime, is_selected: impl Fn(&RoundId) -> bool) -> bool {
         let expires_soon = |round: &Round| round.retained_until().is_some_and(|until| until <= now.after(SOON_MS));
         let has_just_ended =
             |round: &Round| matches!(round.phase(), Phase::Ended { at, .. } if now < at.after(SOON_MS));
@@ -66,7 +66,7 @@ impl State {
     }
 
     /// When the next name of an ended round may be reused.
-    pub(crate) fn next_reuse(&self) -> Option<ClusterTime> {
+    pub fn next_reuse(&self) -> Option<ClusterTime> {
         self.next_reuse_of_tombstone().into_iter().chain(self.lookup.next_retired().map(|(until, _)| until)).min()
     }
 
@@ -94,12 +94,12 @@ impl State {
     }
 
     /// The rounds that are not kept as tombstones.
-    pub(crate) fn whole_rounds(&self) -> impl Iterator<Item = &Round> {
+    pub fn whole_rounds(&self) -> impl Iterator<Item = &Round> {
         self.rounds.values()
     }
 
     /// The records of the tombstones that an `earlier` state lacks, or has in another version.
-    pub(crate) fn tombstones_since(&self, earlier: &Self) -> impl Iterator<Item = RoundRecord> {
+    pub fn tombstones_since(&self, earlier: &Self) -> impl Iterator<Item = RoundRecord> {
         let is_new = |tombstone: &&Tombstone| earlier.tombstones.get(tombstone.uid) != Some(tombstone);
         self.tombstones.iter().filter(is_new).map(Tombstone::to_record)
     }

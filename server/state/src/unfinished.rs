@@ -12,15 +12,15 @@ const ACTIVE_MS: u64 = 60_000;
 
 /// Open rounds that have stopped moving, and leave no room for another like them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Blockage {
-    pub(crate) rounds: u32,
+pub struct Blockage {
+    pub rounds: u32,
     /// Whether they hold all places, so that even the smallest round is refused. Otherwise they hold most of the memory.
-    pub(crate) holds_all_places: bool,
+    pub holds_all_places: bool,
 }
 
 impl Round {
     /// Whether this Open or Sealed round is likely to be Ready soon.
-    pub(crate) fn is_moving(&self, now: ClusterTime) -> bool {
+    pub fn is_moving(&self, now: ClusterTime) -> bool {
         matches!(self.phase(), Phase::Sealed(_))
             || now < self.record.started_at.after(YOUNG_MS)
             || self.published_at.is_some_and(|at| now < at.after(ACTIVE_MS))
@@ -29,12 +29,12 @@ impl Round {
 
 impl State {
     /// The rounds that are Open or Sealed.
-    pub(crate) fn unfinished_rounds(&self) -> impl Iterator<Item = &Round> {
+    pub fn unfinished_rounds(&self) -> impl Iterator<Item = &Round> {
         self.unshredded_rounds().filter(|round| matches!(round.phase(), Phase::Open | Phase::Sealed(_)))
     }
 
     /// The abandoned rounds that block new ones, if there are any. Only a leader knows the time.
-    pub(crate) fn blockage(&self, now: ClusterTime) -> Option<Blockage> {
+    pub fn blockage(&self, now: ClusterTime) -> Option<Blockage> {
         let rounds: Vec<_> = self.unfinished_rounds().collect();
         if rounds.iter().any(|round| round.is_moving(now)) {
             return None;

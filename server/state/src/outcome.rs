@@ -345,7 +345,7 @@ fn in_words(fields: &[&str]) -> String {
 /// Bytes of memory in a message, shown in MiB or GiB. What is needed is rounded up and what is available is rounded down, so
 /// that a refusal never shows two equal sizes.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum MemorySize {
+pub enum MemorySize {
     Needed(u64),
     Available(u64),
 }

@@ -18,7 +18,7 @@ const SMALL_BYTES: u64 = 4 << 20;
 
 impl RoundSpec {
     /// A round that is sealed at its deadline does not start small, or a worker who waits for memory could be left out.
-    pub(crate) fn starts_small(&self) -> bool {
+    pub fn starts_small(&self) -> bool {
         self.choices.is_some() && self.max_pairs.is_none() && self.on_deadline == OnDeadline::Fail && !self.hashed
     }
 }
@@ -67,7 +67,7 @@ impl Round {
 
 impl State {
     /// The memory that an unfinished round has yet to take of its whole reservation.
-    pub(crate) fn growth_bytes(&self, round: &Round) -> u64 {
+    pub fn growth_bytes(&self, round: &Round) -> u64 {
         if !round.record.is_small {
             return 0;
         }

@@ -12,8 +12,8 @@ use silhouette_proto::{MAX_LIST_PARTS, MAX_MANIFEST_BYTES, series_of};
 
 use super::Changes;
 use crate::{
+    FieldViolation, Rejection, Round, RoundSpec, State,
     ids::{RoundId, RoundUid},
-    state::{FieldViolation, Rejection, Round, RoundSpec, State},
 };
 
 impl State {

@@ -1,6 +1,6 @@
 //! What the state machine needs only for the data of clusters that earlier releases created.
 //!
-//! Such a cluster may have any version from 1 on. Its leader [raises](crate::client_api::upgrade) that to [`MINIMUM_VERSION`], and
+//! Such a cluster may have any version from 1 on. Its leader raises that to [`MINIMUM_VERSION`], and
 //! until then stops cluster time and proposes only what keeps the cluster running. So nothing else has to ask for the version. That gate is needed:
 //! a member of Silhouette 0.9 would apply some of today's entries differently at an earlier version.
 
@@ -26,18 +26,18 @@ pub(super) const fn is_first_version(version: &u32) -> bool {
 
 impl State {
     /// Whether the cluster's version has to be raised before it accepts writes.
-    pub(crate) fn awaits_upgrade(&self) -> bool {
+    pub fn awaits_upgrade(&self) -> bool {
         self.version() < MINIMUM_VERSION
     }
 
     /// Whether all members can apply the entries of a [marked](super::RoundSpec::omissions) round. Everything else follows a round's mark, never the version.
-    pub(crate) fn marks_rounds(&self) -> bool {
+    pub fn marks_rounds(&self) -> bool {
         self.version() >= MARKS_VERSION
     }
 
     /// Whether a member's report of an encoding also says that it has stored it. A log may still have such reports, and all
     /// members must reach the same state however far behind they are.
-    pub(crate) fn report_means_stored(&self) -> bool {
+    pub fn report_means_stored(&self) -> bool {
         self.version() < EARLY_REPORTS_VERSION
     }
 }
@@ -45,7 +45,7 @@ impl State {
 impl Command {
     /// Whether a leader may propose this while its cluster [awaits its upgrade](State::awaits_upgrade). That includes
     /// shredding, or one dead member would preserve the pairs of Ready rounds.
-    pub(crate) const fn may_precede_upgrade(&self) -> bool {
+    pub const fn may_precede_upgrade(&self) -> bool {
         matches!(
             self,
             Self::Tick

@@ -4,11 +4,9 @@ use std::collections::BTreeSet;
 
 use super::Changes;
 use crate::{
+    ApplyResult, Configuration, MemberAction, MemberRecord, MemberState, MembershipChange, Phase, RaftConfiguration,
+    Rejection, Reply, Round, State,
     ids::{ClusterId, InstanceId, LogIndex, MemberId},
-    state::{
-        ApplyResult, Configuration, MemberAction, MemberRecord, MemberState, MembershipChange, Phase,
-        RaftConfiguration, Rejection, Reply, Round, State,
-    },
 };
 
 /// Maximum number of members that have an id but are not in the configuration yet. The cluster record is written with
@@ -123,7 +121,7 @@ impl State {
     }
 
     /// Turns this state into that of a new cluster, whose only member is the `survivor`. The caller has to store the whole state.
-    pub(crate) fn recover(&mut self, cluster: ClusterId, survivor: MemberRecord, index: LogIndex) {
+    pub fn recover(&mut self, cluster: ClusterId, survivor: MemberRecord, index: LogIndex) {
         let raft = RaftConfiguration { voters: [survivor.id].into(), ..RaftConfiguration::default() };
         self.cluster.id = cluster;
         self.cluster.members.values_mut().for_each(|member| member.state = MemberState::Removed);

@@ -8,17 +8,15 @@ use silhouette_proto::{charged_bytes, chunk_pairs, chunks_digest, content_digest
 
 use super::Changes;
 use crate::{
+    ChunkKey, CommittedUpload, Effect, ExpectedWorkers, FieldViolation, Limits, OnConflict, Phase, Publication,
+    Rejection, Reply, Round, Seeds, StagedUpload, State,
+    admission::{Content, byte_limit},
     ids::{ClusterTime, Digest, RoundUid, UploadId, WorkerName},
-    state::{
-        ChunkKey, CommittedUpload, Effect, ExpectedWorkers, FieldViolation, Limits, OnConflict, Phase, Publication,
-        Rejection, Reply, Round, Seeds, StagedUpload, State,
-        admission::{Content, byte_limit},
-        index::Conflict,
-        publication::{MAX_SUPERSEDED, check_pairs},
-    },
+    index::Conflict,
+    publication::{MAX_SUPERSEDED, check_pairs},
 };
 
-/// [`Command::AppendChunk`](crate::state::Command::AppendChunk) of a round.
+/// [`Command::AppendChunk`](crate::Command::AppendChunk) of a round.
 pub(super) struct Chunk {
     pub(super) worker: WorkerName,
     pub(super) upload: UploadId,
@@ -26,7 +24,7 @@ pub(super) struct Chunk {
     pub(super) encoded: Bytes,
 }
 
-/// [`Command::CommitPublication`](crate::state::Command::CommitPublication) of a round.
+/// [`Command::CommitPublication`](crate::Command::CommitPublication) of a round.
 pub(super) struct Commit {
     pub(super) worker: WorkerName,
     pub(super) upload: UploadId,
@@ -166,7 +164,7 @@ enum ChunkPosition {
 }
 
 impl Round {
-    pub(in crate::state) fn staged(&self, worker: &WorkerName) -> Option<&StagedUpload> {
+    pub(crate) fn staged(&self, worker: &WorkerName) -> Option<&StagedUpload> {
         match self.secret.publications.get(worker)? {
             Publication::Staged(staged) => Some(staged),
             Publication::Published(_) => None,

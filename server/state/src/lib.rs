@@ -14,6 +14,8 @@
 //!   encrypted at rest, and gone once the round is shredded.
 //! - [`State::restore`] with the revocations, and [`State::from_snapshot`] with its indexes, give an equal state at any
 //!   point. Everything outside the records (the key index, the lookup tables) is derived from them and the chunks.
+//!
+//! `server/tests/state/machine.rs` shows how to drive it. Those tests belong to the server, since they also encode rounds.
 
 mod admission;
 mod apply;
@@ -22,6 +24,7 @@ mod due;
 mod encoding_plan;
 mod ended;
 mod growth;
+pub mod ids;
 mod index;
 mod layout;
 mod limits;
@@ -41,18 +44,18 @@ mod unfinished;
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-pub(crate) use admission::loading_bytes;
+pub use admission::loading_bytes;
 pub use apply::{AppliedEntry, PreparedEntry};
 pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange, Pruning};
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed, Seeds};
-pub(crate) use ended::SOON_MS;
+pub use ended::SOON_MS;
 pub use limits::Limits;
-pub(crate) use limits::{MAX_CHUNK_BYTES, MAX_MS};
+pub use limits::{MAX_CHUNK_BYTES, MAX_MS};
 use lookup::Lookup;
 pub use member::{Configuration, MemberRecord, MemberState, RaftConfiguration};
 use migration::FIRST_VERSION;
-pub(crate) use outcome::MemorySize;
+pub use outcome::MemorySize;
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
 pub use publication::{ChunkKey, CommittedUpload, Publication, StagedUpload, check_pairs};
 pub use restore::{RestoreError, StoredRounds};
@@ -101,16 +104,16 @@ pub struct ClusterRecord {
 }
 
 impl ClusterRecord {
-    pub(crate) fn id(&self) -> &ClusterId {
+    pub fn id(&self) -> &ClusterId {
         &self.id
     }
 
-    pub(crate) fn member(&self, id: MemberId) -> Option<&MemberRecord> {
+    pub fn member(&self, id: MemberId) -> Option<&MemberRecord> {
         self.members.get(&id)
     }
 
     /// All members, including the most recently removed ones, by id.
-    pub(crate) fn members(&self) -> impl Iterator<Item = &MemberRecord> {
+    pub fn members(&self) -> impl Iterator<Item = &MemberRecord> {
         self.members.values()
     }
 }
@@ -236,7 +239,7 @@ impl State {
     }
 
     /// The number of rounds that the cluster has ever started.
-    pub(crate) fn rounds_started(&self) -> u64 {
+    pub fn rounds_started(&self) -> u64 {
         self.cluster.rounds_started
     }
 

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use super::Changes;
 use crate::{
+    AgreedEncoding, EncodingOutcome, Phase, RaftConfiguration, Reply, Round, State, Storage,
     ids::{ClusterTime, MemberId, RoundUid},
-    state::{AgreedEncoding, EncodingOutcome, Phase, RaftConfiguration, Reply, Round, State, Storage, member::Verdict},
+    member::Verdict,
 };
 
 impl State {

@@ -10,10 +10,7 @@
 use silhouette_proto::series_of;
 
 use super::{Changes, hashed_lists::invalid};
-use crate::{
-    ids::RoundUid,
-    state::{Command, EndCause, Pruning, Rejection, Reply, Round, State},
-};
+use crate::{Command, EndCause, Pruning, Rejection, Reply, Round, State, ids::RoundUid};
 
 impl State {
     /// Checks a client's request to delete a round, and returns its command.

@@ -132,7 +132,7 @@ pub struct RoundSecret {
 impl RoundSecret {
     /// Keys of all stored chunks of round `uid`, to which this secret belongs: by worker, in sequence, including staged
     /// ones.
-    pub(crate) fn chunk_keys(&self, uid: RoundUid) -> impl Iterator<Item = ChunkKey> {
+    pub fn chunk_keys(&self, uid: RoundUid) -> impl Iterator<Item = ChunkKey> {
         self.publications.iter().flat_map(move |(worker, publication)| {
             let (upload, chunks) = publication.chunks();
             ChunkKey::all(uid, worker, upload, chunks)

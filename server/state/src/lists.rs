@@ -15,7 +15,7 @@ impl State {
     }
 
     /// Whether a series has a round that was started for a list, and has not failed.
-    pub(crate) fn has_list(&self, series: &str) -> bool {
+    pub fn has_list(&self, series: &str) -> bool {
         self.rounds_of_series(series).any(|(_, round)| round.is_published_list() || round.is_unfinished_list())
     }
 
@@ -56,7 +56,7 @@ impl State {
 
 impl RoundSpec {
     /// Whether its only worker is the publisher of a series. Other rounds may merely have the name of a list.
-    pub(crate) fn is_of_publisher(&self) -> bool {
+    pub fn is_of_publisher(&self) -> bool {
         let ExpectedWorkers::Names(workers) = &self.expected else { return false };
         workers.iter().all(|worker| worker.as_str() == SERIES_WORKER)
     }
@@ -73,12 +73,12 @@ impl Round {
     }
 
     /// Whether it was started for a list, or for a part of one.
-    pub(crate) fn is_for_list(&self) -> bool {
+    pub fn is_for_list(&self) -> bool {
         self.spec().hashed || (self.is_of_publisher() && series_of(self.id().as_str()).is_some())
     }
 
     /// Whether this round of a series was published as a list.
-    pub(crate) fn is_published_list(&self) -> bool {
+    pub fn is_published_list(&self) -> bool {
         self.can_be_in_service() && (self.spec().hashed || self.is_of_publisher())
     }
 

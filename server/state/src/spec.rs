@@ -45,7 +45,7 @@ pub enum ValueType {
 
 impl ValueType {
     /// The type that a message names, if it names one.
-    pub(crate) const fn from_wire(named: v1::ValueType) -> Option<Self> {
+    pub const fn from_wire(named: v1::ValueType) -> Option<Self> {
         match named {
             v1::ValueType::Unspecified => None,
             v1::ValueType::Bytes => Some(Self::Bytes),

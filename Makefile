@@ -283,7 +283,8 @@ soak-arm: setup ## Build all programs for ARM, and run all tests of okvs and pir
 	tests/tools/on-arm.sh test $(MATHEMATICS) --tests
 
 # The code that correctness, privacy and durability depend on. Each change is compiled and tested by its crate's tests.
-MUTANTS ?= --file 'okvs/src/**' --file 'pir/src/**' --file 'server/state/src/**'
+MUTANTS ?= --file 'okvs/src/**' --file 'pir/src/**' --file 'server/state/src/**' \
+	--test-package silhouette-okvs,silhouette-pir,silhouette-state,silhouette-server
 
 mutants: setup ## List code changes that no test catches (MUTANTS="--file okvs/src/probe.rs")
 	@command -v cargo-mutants >/dev/null || $(CARGO) install --locked cargo-mutants

@@ -84,7 +84,7 @@ def test_what_could_give_a_wrong_graph_is_refused(edges: Any) -> None:
 @pytest.mark.parametrize(
     ("columns", "doubt"),
     [
-        ({"buyer": ["ann"], "seller": ["bo"], "amount": [3]}, "titles leave open"),
+        ({"buyer": ["ann"], "seller": ["bo"], "amount": [3]}, "names leave open"),
         ({"from": ["ann", "bo"], "to": ["bo", "cy"], "weight": [1.5, 0]}, "weight of 0"),
         ({"user_id": [1, 2], "item_id": [2, 3]}, "two kinds of thing"),
         ({"from": ["ann", "bo"], "to": ["bo", "ann;cy"]}, "looks like a list"),

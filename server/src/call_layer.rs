@@ -263,7 +263,7 @@ impl Call {
         let Arrival { clients, transfer, is_anonymous, time_limit } = arrival;
         let received = self.until_cut_off(pin!(timeout(time_limit, transfer.receive(request.body_mut())))).await?;
         let transfer = received.map_err(|_| ApiError::RequestTooSlow { time_limit })??;
-        clients.limits.place_lookup(request, is_anonymous, &mut self.permits)?;
+        clients.limits.admit_lookup(request, is_anonymous, &mut self.permits)?;
         self.transfer = Some(transfer);
         Ok(())
     }

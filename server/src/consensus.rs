@@ -161,7 +161,7 @@ pub struct RaftSettings {
     /// Time without progress after which the transfer of a snapshot has failed.
     pub snapshot_idle: Duration,
     /// How long a leader may put off erasing pairs for a member that needs a snapshot. For others, it is `snapshot_idle`.
-    pub snapshot_patience: Duration,
+    pub snapshot_timeout: Duration,
     /// Time without a leader after which a read fails.
     pub read_timeout: Duration,
     /// Time for which the disk may keep a leader from applying any committed entry, before it hands over leadership.
@@ -194,7 +194,7 @@ impl Default for RaftSettings {
             keep_entries: 2_000,
             promote_lag: 100,
             snapshot_idle: Duration::from_secs(10),
-            snapshot_patience: Duration::from_mins(1),
+            snapshot_timeout: Duration::from_mins(1),
             read_timeout: Duration::from_secs(5),
             apply_lag: Duration::from_secs(5),
         }

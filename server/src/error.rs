@@ -284,7 +284,7 @@ pub enum ApiError {
     InLine { id: RoundId },
     /// A refusal for lack of room that other rounds are about to give back. It only adds a delay, after which clients retry.
     #[error(transparent)]
-    Passing(Box<Self>),
+    Temporary(Box<Self>),
     /// The rounds of the caller's grant have used up their share of the cluster's.
     #[error(
         "the caller's grant allows at most {limit} {} among {rounds}; have some of them deleted, or have `openRounds` \

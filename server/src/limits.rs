@@ -69,8 +69,8 @@ pub(crate) struct CallLimits {
 #[derive(Debug, Default)]
 pub(crate) struct Permits {
     of_connection: Option<Permit>,
-    place: Option<Permit>,
-    shared_place: Option<Share>,
+    permit: Option<Permit>,
+    share: Option<Share>,
     download: Option<AnonymousDownload>,
 }
 
@@ -119,11 +119,11 @@ impl CallLimits {
 
     /// Admits a health check. A client sends one when a call is slow, so they come in crowds when the node is overloaded.
     pub(crate) fn admit_health_check<B>(&self, request: &Request<B>) -> Result<Permits, ApiError> {
-        Ok(Permits { shared_place: Some(self.health_checks.take(address_of(request), 1)?), ..Permits::default() })
+        Ok(Permits { share: Some(self.health_checks.take(address_of(request), 1)?), ..Permits::default() })
     }
 
     /// Admits a lookup whose request has yet to arrive. After that, it must be [counted as a concurrent
-    /// call](Self::place_lookup).
+    /// call](Self::admit_lookup).
     pub(crate) fn begin_lookup<B>(
         &self,
         request: &Request<B>,
@@ -144,7 +144,7 @@ impl CallLimits {
     }
 
     /// Counts a lookup towards the limit of concurrent calls, and adds that permit to its others.
-    pub(crate) fn place_lookup<B>(
+    pub(crate) fn admit_lookup<B>(
         &self,
         request: &Request<B>,
         is_anonymous: bool,
@@ -152,13 +152,13 @@ impl CallLimits {
     ) -> Result<(), ApiError> {
         let path = request.uri().path();
         if !is_anonymous {
-            permits.place = Some(self.concurrency(Class::of(path)).take()?);
+            permits.permit = Some(self.concurrency(Class::of(path)).take()?);
         } else if path == DOWNLOAD_METHOD {
             let share = self.anonymous_downloads.take(address_of(request), 1)?;
             let stalled = request.extensions().get::<CallerInfo>().map_or_default(|info| info.stalled.clone());
             permits.download = Some(AnonymousDownload::begin(share, self.send_timeout, stalled));
         } else {
-            permits.shared_place = Some(self.anonymous.take(address_of(request), 1)?);
+            permits.share = Some(self.anonymous.take(address_of(request), 1)?);
         }
         Ok(())
     }
@@ -172,7 +172,7 @@ impl CallLimits {
             self.count_request(client, &self.rates)?;
             permits.of_connection = Some(client.calls.take()?);
         }
-        permits.place = Some(self.concurrency(class).take()?);
+        permits.permit = Some(self.concurrency(class).take()?);
         Ok(permits)
     }
 

@@ -76,7 +76,7 @@ fn due_now(consensus: &Consensus, silence: Duration) -> Vec<Due> {
 fn due_at(state: &State, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
     let mut due = state.due(now, view);
     if state.awaits_upgrade() {
-        // The others would be refused, and could take all places of the proposals in progress.
+        // The others would be refused, and could take all permits for proposals.
         due.retain(|due| matches!(due, Due::Command(command) if command.may_precede_upgrade()));
     }
     if is_tick_due(state, now) {

@@ -17,7 +17,7 @@ const CAPACITY: u64 = 1 << 14;
 const VERTICES: u64 = 120;
 const LOOKUPS: u32 = 6;
 /// So long that a busy machine causes no retry, which would be counted as a request.
-const PATIENCE: Duration = Duration::from_mins(2);
+const LONG_TIMEOUT: Duration = Duration::from_mins(2);
 const TRANSFER_FORGERIES: [Forgery; 3] = [Forgery::Transfer, Forgery::HalfTransfer, Forgery::Length];
 
 /// Three nodes with the round `true`, in which each vertex has its number, and the round `false` with other values.
@@ -63,7 +63,7 @@ fn key(vertex: u64) -> String {
 
 fn client_of(endpoints: &[String], agreement: Agreement) -> ClientBuilder {
     let client = Client::builder().endpoints(endpoints).discover_members(false).agreement(agreement);
-    client.connect_timeout(PATIENCE).attempt_timeout(PATIENCE).timeout(PATIENCE)
+    client.connect_timeout(LONG_TIMEOUT).attempt_timeout(LONG_TIMEOUT).timeout(LONG_TIMEOUT)
 }
 
 /// All that nodes can count of a lookup, whichever node had the first turn.

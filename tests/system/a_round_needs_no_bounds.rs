@@ -41,9 +41,9 @@ async fn fails_to_grow(client: &Client, uid: RoundUid) -> Result<String> {
     Ok(refusal.to_string())
 }
 
-fn is_passing<T>(outcome: &Result<T, Status>) -> bool {
-    let is_passing = |status: &Status| status.get_details_retry_info().is_some();
-    outcome.as_ref().is_err_and(|status| status.code() == Code::ResourceExhausted && is_passing(status))
+fn is_temporary<T>(outcome: &Result<T, Status>) -> bool {
+    let is_temporary = |status: &Status| status.get_details_retry_info().is_some();
+    outcome.as_ref().is_err_and(|status| status.code() == Code::ResourceExhausted && is_temporary(status))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -97,9 +97,9 @@ async fn a_round_waits_for_room_that_is_coming_and_cannot_be_sealed_meanwhile() 
 
     let making_room = async {
         let published = wire.publish(&uid.to_string(), "w1", messages(&half(1))).await;
-        ensure!(is_passing(&published), "{published:?}");
+        ensure!(is_temporary(&published), "{published:?}");
         let sealed = wire.rounds.clone().seal_round(v1::SealRoundRequest { round_uid: uid.to_string() }).await;
-        ensure!(is_passing(&sealed), "{sealed:?}");
+        ensure!(is_temporary(&sealed), "{sealed:?}");
         Ok(client.delete_round(moving).await?)
     };
     tokio::try_join!(making_room, async { Ok(client.publish(uid, "w1", half(1)).await?) })?;

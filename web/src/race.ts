@@ -93,7 +93,7 @@ export class Race {
       if (!isAnswered) {
         // A quick answer beside a silent attempt shows that the servers are not overloaded.
         const elapsedMs = this.#silentSince - begun;
-        this.#link.noteAnswer(this.#upload, elapsedMs, elapsedMs < this.#patienceMs() ? this.#extraAttempts : 0);
+        this.#link.noteAnswer(this.#upload, elapsedMs, elapsedMs < this.#stallTimeoutMs() ? this.#extraAttempts : 0);
       }
       [isAnswered, this.#extraAttempts] = [true, 0];
       this.#abortOthers(own);
@@ -114,7 +114,7 @@ export class Race {
     }
   }
 
-  #patienceMs(): number {
+  #stallTimeoutMs(): number {
     return Math.max(this.#link.overdueMs(this.#upload), SILENT_SHARE * this.#deadline.timeoutMs, LEAST_SILENCE_MS);
   }
 
@@ -129,14 +129,14 @@ export class Race {
         this.#extraAttempts += 1;
         this.#addAttempt();
       }
-      waitMs = this.#patienceMs();
+      waitMs = this.#stallTimeoutMs();
     }
     this.#timer = setTimeout(() => this.#watch(), Math.min(waitMs, LONGEST_TIMER_MS));
   }
 
   #dueAt(): number {
     // If the link has become slow after all, each attempt slows the others down.
-    if (this.#abandonedAt === undefined) return this.#silentSince + this.#patienceMs() * (1 + this.#extraAttempts);
+    if (this.#abandonedAt === undefined) return this.#silentSince + this.#stallTimeoutMs() * (1 + this.#extraAttempts);
     if (!this.#rules.outlivesCall) return this.#abandonedAt;
     return Math.min(this.#silentSince + ABANDONED_SILENCE_MS, this.#abandonedAt + ABANDONED_LIMIT_MS);
   }

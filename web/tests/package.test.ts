@@ -23,7 +23,7 @@ const GUIDE_KEY = /publicKey: ".*?"/;
 /** The node's address in the reference. */
 const REFERENCE_URL = "https://lists.example:7604";
 /** Longer than the client's own timeout, so that a test which fails shows the client's error. */
-const PATIENCE_MS = 90_000;
+const STEP_TIMEOUT_MS = 90_000;
 
 const project = mkdtempSync(join(tmpdir(), "silhouette-project-"));
 const SIGNED = ["--keys=domain", `--sign-with=${join(project, "blocklist.key")}`];
@@ -59,7 +59,7 @@ function saveGuide(...connectArguments: unknown[]): void {
 async function openGuide(...connectArguments: unknown[]): Promise<Page> {
   saveGuide(...connectArguments);
   const page = await browser.newPage({ ignoreHTTPSErrors: true });
-  page.setDefaultTimeout(PATIENCE_MS);
+  page.setDefaultTimeout(STEP_TIMEOUT_MS);
   await page.goto(site.origin);
   return page;
 }

@@ -9,7 +9,7 @@ import { Demo } from "../demo/demo.js";
 import { startChromium } from "./chromium.js";
 
 /** Unoptimised programs on a busy machine need minutes for a million entries. */
-const PATIENCE_MS = 600_000;
+const STEP_TIMEOUT_MS = 600_000;
 
 const demo = new Demo();
 let address: string;
@@ -27,7 +27,7 @@ after(async () => {
 
 async function open(options: BrowserContextOptions = {}, url = address): Promise<Page> {
   const page = await browser.newPage({ viewport: { width: 1120, height: 860 }, ...options });
-  page.setDefaultTimeout(PATIENCE_MS);
+  page.setDefaultTimeout(STEP_TIMEOUT_MS);
   await page.goto(url);
   return page;
 }

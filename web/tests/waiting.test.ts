@@ -18,7 +18,7 @@ import { FILLER, Testbed } from "./testbed.js";
 const LISTED = "phishing.example";
 const TIMEOUT_MS = 100_000;
 /** The share of the timeout after which a silent request is repeated. */
-const PATIENCE_MS = TIMEOUT_MS / 5;
+const STALL_MS = TIMEOUT_MS / 5;
 /** For each method, those that a lookup may call at the same time. */
 const SENT_BESIDE: Record<string, string[]> = { GetHint: ["Query"], Query: ["GetHint", "GetShape"] };
 
@@ -208,7 +208,7 @@ test("a request that stays silent is sent again with the same bytes", async (con
     proxy.reset();
     const visitor = await Visitor.arrive(context);
     const lookup = await visitor.beginHeld(method);
-    await visitor.page.clock.runFor(PATIENCE_MS - 1);
+    await visitor.page.clock.runFor(STALL_MS - 1);
     assert.deepEqual(await visitor.aborted(method), [false]);
     await visitor.page.clock.runFor(2);
     assert.deepEqual([await lookup.outcome(), await visitor.aborted(method)], [LISTED, [true, false]]);
@@ -222,7 +222,7 @@ test("a slow answer still counts after the second attempt has failed", async (co
   const lookup = await visitor.beginHeld("Query");
   proxy.handler = async () => ({ status: 502 });
   const hasFailed = visitor.page.waitForEvent("requestfailed", (request) => request.url().endsWith("Query"));
-  await visitor.page.clock.runFor(PATIENCE_MS + 1);
+  await visitor.page.clock.runFor(STALL_MS + 1);
   await hasFailed;
   lookup.release();
   assert.equal(await lookup.outcome(), LISTED);
@@ -257,7 +257,7 @@ test("a silent server among healthy ones does not use up the budget of extra att
   const visitor = await Visitor.arrive(context);
   for (let turn = 0; turn < 8; turn++) {
     const lookup = await visitor.beginHeld("Query");
-    await visitor.page.clock.runFor(PATIENCE_MS + 1);
+    await visitor.page.clock.runFor(STALL_MS + 1);
     assert.equal((await visitor.aborted("Query")).length, 2 * (turn + 1));
     assert.equal(await lookup.outcome(), LISTED);
   }

@@ -35,7 +35,7 @@ const SAMPLING_PAUSE: Duration = Duration::from_millis(10);
 /// The disk is measured at every so many of these samples.
 const SAMPLES_PER_DISK_SAMPLE: u32 = 50;
 /// How long the publisher and the node may seem to stand still. A part of a billion keys takes minutes on a slow machine.
-const PATIENCE: Duration = Duration::from_mins(15);
+const LONG_TIMEOUT: Duration = Duration::from_mins(15);
 /// The publisher's messages are shown once it has run this long.
 const QUIET_TIME: Duration = Duration::from_secs(5);
 
@@ -115,7 +115,7 @@ impl Publisher {
         write_line: fn(u64, &mut Vec<u8>),
     ) -> Result<Cost> {
         let (node_before, begun) = (cpu_seconds(self.node_id)?, Instant::now());
-        let timeout = format!("{}s", PATIENCE.as_secs());
+        let timeout = format!("{}s", LONG_TIMEOUT.as_secs());
         let arguments = [&["series", "publish", SERIES, "--from", "-", "--timeout", &timeout], flags].concat();
         let mut child = self.cluster.control().spawn(&arguments)?;
         let id = child.id().context("the publisher has ended")?;
@@ -125,7 +125,7 @@ impl Publisher {
         cost.elapsed = begun.elapsed().as_secs_f64();
         Outcome { stderr: messages.await??, ..Outcome::of(&child.wait_with_output().await?)? }.succeeded()?;
         feeding.await??;
-        within(PATIENCE, "the node has stored the list", async || self.cluster.settled().await).await?;
+        within(LONG_TIMEOUT, "the node has stored the list", async || self.cluster.settled().await).await?;
         cost.node_seconds = cpu_seconds(self.node_id)? - node_before;
         cost.node_disk_bytes = cost.node_disk_bytes.max(folder_bytes(self.cluster.node(0).data()));
         Ok(cost)

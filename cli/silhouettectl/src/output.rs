@@ -114,27 +114,28 @@ pub(crate) struct Table {
     /// The length of each cell in bytes, and its width on a terminal.
     cells: Vec<(u32, u32)>,
     columns: usize,
-    titled: bool,
+    has_header: bool,
     widths: Vec<usize>,
 }
 
 impl Table {
-    /// Creates a table with these titles.
+    /// Creates a table with this header.
     pub(crate) fn new<T: Display>(
-        titles: impl IntoIterator<Item = T>,
+        header: impl IntoIterator<Item = T>,
         wide: impl IntoIterator<Item = T>,
         last: T,
     ) -> Self {
-        let mut table = Self { text: String::new(), cells: Vec::new(), columns: 0, titled: true, widths: Vec::new() };
-        table.row(titles, wide, last);
+        let mut table =
+            Self { text: String::new(), cells: Vec::new(), columns: 0, has_header: true, widths: Vec::new() };
+        table.row(header, wide, last);
         table.columns = table.cells.len();
         table
     }
 
-    /// Leaves out the titles, for rows that continue a table printed before.
+    /// Leaves out the header, for rows that continue a table printed before.
     #[must_use]
-    pub(crate) fn untitled(mut self) -> Self {
-        self.titled = false;
+    pub(crate) fn without_header(mut self) -> Self {
+        self.has_header = false;
         self
     }
 
@@ -169,7 +170,7 @@ impl Table {
 
     /// The complete table, as complete lines.
     pub(crate) fn render(&self) -> String {
-        let (titles, cells) = self.cells.split_at(if self.titled { 0 } else { self.columns });
+        let (header, cells) = self.cells.split_at(if self.has_header { 0 } else { self.columns });
         let mut widths = self.widths.clone();
         widths.resize(self.columns, 0);
         for row in cells.chunks(self.columns) {
@@ -177,7 +178,7 @@ impl Table {
                 *width = (*needed as usize).max(*width);
             }
         }
-        let mut rest = &self.text[titles.iter().map(|(length, _)| *length as usize).sum()..];
+        let mut rest = &self.text[header.iter().map(|(length, _)| *length as usize).sum()..];
         let mut table = String::with_capacity(rest.len() + GAP * cells.len());
         for row in cells.chunks(self.columns) {
             let (start, mut padding) = (table.len(), 0);
@@ -361,7 +362,7 @@ r2          <none>   10d
     fn rows_that_come_later_line_up() {
         let table = || Table::new(["NAME", "PHASE"], None, "AGE").at_least(&[6, 7]);
         assert_eq!(table().render(), "NAME     PHASE     AGE\n");
-        let mut later = table().untitled();
+        let mut later = table().without_header();
         later.row(["r1", "Expired"], None, "5s");
         assert_eq!(later.render(), "r1       Expired   5s\n");
     }

@@ -17,7 +17,7 @@ use tokio::{
 };
 use tonic::Status;
 
-use super::{Address, Call, Connection, Directory, Failure, Link, Network, waiting::PATIENCE};
+use super::{Address, Call, Connection, Directory, Failure, Link, Network, waiting::SILENCE_TIMEOUT};
 use crate::refusal::TryAgain;
 
 /// After this many repetitions, each waits twice as long as the last, so that one stall of the network does not empty the budget.
@@ -48,7 +48,7 @@ struct Unanswered<'a> {
 
 impl Drop for Unanswered<'_> {
     fn drop(&mut self) {
-        if self.since.is_some_and(|since| since.elapsed() >= PATIENCE && !self.link.has_answered_since(since)) {
+        if self.since.is_some_and(|since| since.elapsed() >= SILENCE_TIMEOUT && !self.link.has_answered_since(since)) {
             self.directory.retire_link(self.link);
         }
     }
@@ -88,15 +88,15 @@ impl Network {
         let (is_url, begun, transfer_time) =
             (first.address.is_url(), Instant::now(), self.pace.transfer_time(call.bytes));
         let late = self.settings.second_attempt_after() + transfer_time;
-        let mut patience =
-            call.computing_time + if is_url { PATIENCE + self.pace.answer_time(call.bytes) } else { late };
+        let mut hedge_delay =
+            call.computing_time + if is_url { SILENCE_TIMEOUT + self.pace.answer_time(call.bytes) } else { late };
         let (mut used, mut repetitions) = (vec![Arc::clone(first)], FuturesUnordered::new());
         let outcome = loop {
             let before = first.bytes_received();
             let (address, outcome): (Address, Result<Reply<T>, Status>) = select! {
                 biased;
                 Some(ended) = repetitions.next() => ended,
-                () = sleep(patience), if is_url || used.len() == 1 => {
+                () = sleep(hedge_delay), if is_url || used.len() == 1 => {
                     if !first.is_slow(before, begun) && self.pace.take_attempt() {
                         tracing::debug!(call = call.what, "the answer is overdue, so the request is sent again");
                         let link = self.link_after(&used, call, may_move);
@@ -107,7 +107,7 @@ impl Network {
                             (link.address.clone(), Reply::to(async { request?.await }, Arc::clone(&link)).await)
                         });
                         if used.len() > QUICK_REPETITIONS {
-                            patience = patience.saturating_mul(2);
+                            hedge_delay = hedge_delay.saturating_mul(2);
                         }
                     }
                     continue;
@@ -117,7 +117,7 @@ impl Network {
             match (is_url && address == first.address, outcome.as_ref().map_err(Failure::from_status)) {
                 (true, Ok(_)) => break outcome,
                 (true, Err(Failure::Refused(refusal))) if refusal.try_again() != TryAgain::Repeat => break outcome,
-                (true, Err(failure)) => patience = patience.max(failure.retry_after().unwrap_or_default()),
+                (true, Err(failure)) => hedge_delay = hedge_delay.max(failure.retry_after().unwrap_or_default()),
                 (false, Err(failure)) => self.record_failure(&address, &failure),
                 (false, Ok(_)) => {
                     // Otherwise a server that answers only health checks would use up the budget.

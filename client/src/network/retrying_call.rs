@@ -168,10 +168,10 @@ impl RetryingCall {
     ) -> Result<Option<T>, Failure> {
         self.pending.note(&link.address, "only a part of its answer has arrived so far".to_owned(), false);
         let (network, body) = (Arc::clone(&self.network), response.extensions().get::<Meter>().cloned());
-        let patience = network.settings().second_attempt_after() + network.pace.transfer_time(RECORD_BYTES);
-        let patience = patience.saturating_mul(2_u32.saturating_pow(self.stalls));
+        let stall_timeout = network.settings().second_attempt_after() + network.pace.transfer_time(RECORD_BYTES);
+        let stall_timeout = stall_timeout.saturating_mul(2_u32.saturating_pow(self.stalls));
         let stall = async {
-            body?.quiet_for(patience).await;
+            body?.quiet_for(stall_timeout).await;
             network.pace.take_attempt().then_some(())
         };
         select! {
@@ -179,7 +179,7 @@ impl RetryingCall {
             message = self.wait(link, response.get_mut().message(), Self::progressed) => message,
             Some(()) = stall => {
                 self.stalls += 1;
-                Err(Failure::silent(patience))
+                Err(Failure::silent(stall_timeout))
             }
         }
     }
@@ -451,7 +451,7 @@ mod tests {
         assert_eq!(error.to_string(), "the test did not finish within 30s");
     }
 
-    /// A node's refusal for lack of memory, which is passing if it has a time after which to retry.
+    /// A node's refusal for lack of memory, which is temporary if it has a time after which to retry.
     fn no_room(retry_after: Option<Duration>) -> Failure {
         let reason = Reason::MemoryBudgetExceeded;
         let mut details =

@@ -27,7 +27,7 @@ use super::{Call, Failure, Link, Network, pace::MAX_ATTEMPTS};
 
 /// How long a connection may be quiet during a call before it gets a health check, and how long that may take before other
 /// servers get one too.
-pub(super) const PATIENCE: Duration = Duration::from_millis(200);
+pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_millis(200);
 /// How many other servers are tried to show that the fault is not this client's link.
 const WITNESSES: usize = 3;
 /// After a witness has answered, the quiet connection gets this many of the witness's round trips. It may still be opening, which
@@ -50,7 +50,7 @@ impl Network {
         }
         let examine_when_quiet = async {
             loop {
-                link.quiet_for(PATIENCE).await;
+                link.quiet_for(SILENCE_TIMEOUT).await;
                 // In a task, so that the result does not depend on any one caller's deadline.
                 if !link.is_examined.swap(true, Ordering::Relaxed) {
                     tokio::spawn(Arc::clone(self).examine(Arc::clone(link)));
@@ -106,10 +106,10 @@ impl Network {
     /// Waits until another link has answered while nothing arrived on this one, and returns that other link.
     async fn witness_of_silence(&self, link: &Link) -> Arc<Link> {
         loop {
-            link.quiet_for(PATIENCE).await;
+            link.quiet_for(SILENCE_TIMEOUT).await;
             let before = link.last_arrival();
             let (witness, time) = self.find_witness(link).await;
-            sleep((GRACE_FACTOR * time).max(PATIENCE / 2)).await;
+            sleep((GRACE_FACTOR * time).max(SILENCE_TIMEOUT / 2)).await;
             if link.last_arrival() == before {
                 return witness;
             }
@@ -128,7 +128,7 @@ impl Network {
             _ => WITNESSES,
         };
         let try_one = |(index, other)| async move {
-            sleep(PATIENCE * index as u32).await;
+            sleep(SILENCE_TIMEOUT * index as u32).await;
             let link = match other {
                 Some(address) => self.directory.link(address),
                 None => self.pace.take_attempt().then(|| Link::new(suspect.address.clone()))?,

@@ -173,7 +173,7 @@ impl Upload {
                 Ok(Event::Durable(durable)) => {
                     let reached = Self::checked(durable.next_sequence, self.durable, next)?;
                     // If nothing new is durable, the cluster is processing earlier uploads, which counts as progress too. Sending the
-                    // same chunks again does not, or a refusal that looks passing would be retried for ever.
+                    // same chunks again does not, or a refusal that looks temporary would be retried for ever.
                     if reached == self.durable || reached > self.most_durable {
                         attempts.progressed();
                     }

@@ -6,7 +6,7 @@ use silhouette_proto::v1::{GetShapeRequest, GetShapeResponse, get_shape_request:
 
 use super::{
     Shape,
-    electorate::{Electorate, Question, Turnout},
+    quorum::{Question, Quorum, Turnout},
 };
 use crate::{
     Agreement, Error, RoundName,
@@ -58,7 +58,7 @@ pub(super) async fn ask<V: Clone + PartialEq>(
     match agreement {
         Agreement::AnyNode => read(network.call(call, send).await?),
         Agreement::Majority => {
-            Electorate::of(network, route).await?.decide(network, Question { call, ..DESCRIPTION }, send, read).await
+            Quorum::of(network, route).await?.decide(network, Question { call, ..DESCRIPTION }, send, read).await
         }
     }
 }

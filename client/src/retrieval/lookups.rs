@@ -15,10 +15,10 @@ use silhouette_lookup::{QueryTarget, pad_keys};
 use super::{
     Answers, CachedRound, Delivery, Mode, Retrieval, Traffic, agreement,
     download::Download,
-    electorate::Electorate,
     plan,
     progress::JointProgress,
     queries::{Querier, Share, copies},
+    quorum::Quorum,
     source::Source,
     transfer::DOWNLOADING,
 };
@@ -164,11 +164,11 @@ impl<'a> GetMany<'a> {
             (Some(table), Mode::Auto) if rounds.iter().any(|round| round.encoding.get().is_none()) => table,
             _ => return self.download(rounds, DOWNLOADING).await,
         };
-        let electorate = match self.source.agreement {
+        let quorum = match self.source.agreement {
             Agreement::AnyNode => None,
-            Agreement::Majority => Some(Electorate::of(&self.source.network, self.source.route).await?),
+            Agreement::Majority => Some(Quorum::of(&self.source.network, self.source.route).await?),
         };
-        let (copies, keys) = (copies(electorate.as_ref()), self.keys.len() as u64);
+        let (copies, keys) = (copies(quorum.as_ref()), self.keys.len() as u64);
         let fits = self.source.cache.could_hold(self.parts.as_ref().map_or(first, |parts| &parts.list));
         let lookups = match self.exactly {
             Some(lookups) => lookups.into(),
@@ -196,19 +196,19 @@ impl<'a> GetMany<'a> {
                 }
             }
         }
-        self.query(rounds, electorate.as_ref(), lookups).await
+        self.query(rounds, quorum.as_ref(), lookups).await
     }
 
     async fn query(
         &mut self,
         rounds: &[Arc<CachedRound>],
-        electorate: Option<&Electorate>,
+        quorum: Option<&Quorum>,
         lookups: u64,
     ) -> Result<Delivery, Error> {
         let tables: Option<_> = rounds.iter().map(|round| round.shape.table().copied()).collect();
         let target = tables.and_then(QueryTarget::new);
         let target = target.ok_or_else(|| Error::inconsistent("the list", "its parts cannot answer one query"))?;
-        let (round, copies) = (&*rounds[0], copies(electorate));
+        let (round, copies) = (&*rounds[0], copies(quorum));
         let query_bytes = copies * round.shape.query_bytes();
         let answer_bytes = copies * rounds.len() as u64 * round.shape.answer_bytes();
         let missing_hints = rounds.iter().filter(|each| each.decryptor.get().is_none()).count() as u64;
@@ -223,7 +223,7 @@ impl<'a> GetMany<'a> {
         let keys = pad_keys(self.keys.clone(), lookups).map_err(|_| Error::Randomness)?;
         let share =
             &self.parts.as_ref().map_or_else(|| Share::among(1, &source.network), |parts| Arc::clone(&parts.share));
-        let querier = Querier { source, electorate, round, target: &target, share };
+        let querier = Querier { source, quorum, round, target: &target, share };
         let report = |done| progress.set(rounds.len(), done * (query_bytes + answer_bytes));
         // Only decrypting needs the hints.
         let (decryptors, answers) = try_join(try_join_all(hints), querier.ask_all(keys, report)).await?;

@@ -12,7 +12,7 @@ use tonic::{Response, Status};
 
 use super::{
     CachedRound, Source,
-    electorate::{Electorate, Question, Turnout},
+    quorum::{Question, Quorum, Turnout},
     shape::inconsistent,
     window::Window,
 };
@@ -35,10 +35,10 @@ const MAX_COMPUTING_SECONDS: f64 = 30.0;
 const BRIEF_BYTES: u64 = 64 << 10;
 
 /// Asks the nodes about one round, or about the parts of a list that answer the same queries: any node, or a majority of the
-/// electorate.
+/// quorum.
 pub(super) struct Querier<'a> {
     pub(super) source: &'a Source,
-    pub(super) electorate: Option<&'a Electorate>,
+    pub(super) quorum: Option<&'a Quorum>,
     /// The first round of the target.
     pub(super) round: &'a CachedRound,
     pub(super) target: &'a QueryTarget,
@@ -59,8 +59,8 @@ impl Share {
 }
 
 /// How many nodes get each query if none fails or lies.
-pub(super) fn copies(electorate: Option<&Electorate>) -> u64 {
-    electorate.map_or(1, |electorate| electorate.majority() as u64)
+pub(super) fn copies(quorum: Option<&Quorum>) -> u64 {
+    quorum.map_or(1, |quorum| quorum.majority() as u64)
 }
 
 /// The encrypted answers to the queries of one call.
@@ -90,7 +90,7 @@ impl Querier<'_> {
         mut report: impl FnMut(u64),
     ) -> Result<Vec<UnopenedAnswers>, Error> {
         let (pace, most_calls) = (&self.source.network.pace, self.source.network.settings().queries_in_flight);
-        let bytes_per_key = copies(self.electorate) * self.share.targets as u64 * self.bytes_per_query();
+        let bytes_per_key = copies(self.quorum) * self.share.targets as u64 * self.bytes_per_query();
         let first = (pace.window_bytes(Instant::now()) / bytes_per_key) as usize;
         let mut window = Window::new(first, self.target.queries_per_call(), most_calls);
         let (mut keys, mut calls) = (keys.into_iter(), FuturesOrdered::new());
@@ -159,10 +159,10 @@ impl Querier<'_> {
         let Source { network, route, probed, .. } = self.source;
         let call = Call { computing_time, bytes, ..QUERYING }.on(*route).at_later_server(later_server);
         let begun = Instant::now();
-        let answers = match (probed, self.electorate) {
+        let answers = match (probed, self.quorum) {
             (Some(server), _) => read(network.call_once(server, call, send).await?)?,
             (None, None) => read(network.call(call, send).await?)?,
-            (None, Some(electorate)) => electorate.decide(network, Question { call, ..ANSWER }, send, read).await?,
+            (None, Some(quorum)) => quorum.decide(network, Question { call, ..ANSWER }, send, read).await?,
         };
         let queries = secrets.into_iter().zip(answers).collect();
         Ok((UnopenedAnswers { queries, is_brief }, begun.elapsed().saturating_sub(computing_time)))

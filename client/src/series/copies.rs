@@ -73,7 +73,7 @@ impl Series {
         }
         let copy = || self.client.cache.verified_copy(&self.name, &self.public_keys).filter(|_| mode != Mode::Pir);
         if copy().is_some_and(|copy| check_expiry(&copy).is_ok()) && !self.is_in_outage() {
-            match timeout(self.patience(), self.ask_servers(route)).await {
+            match timeout(self.check_timeout(), self.ask_servers(route)).await {
                 Ok(Err(error)) if is_outage(&error) => self.begin_outage(),
                 Ok(outcome) => return outcome,
                 Err(_) => self.begin_outage(),
@@ -98,7 +98,7 @@ impl Series {
     }
 
     /// How long a lookup waits for servers if it could also read a copy.
-    fn patience(&self) -> Duration {
+    fn check_timeout(&self) -> Duration {
         self.deadline.map_or(OUTAGE_AFTER, |deadline| OUTAGE_AFTER.min(deadline / 2))
     }
 
@@ -176,7 +176,7 @@ impl Series {
             let mut download = with_request_id(self.download_newest());
             let outcome = select! {
                 outcome = &mut download => outcome,
-                () = sleep(self.patience()), if earlier.is_some() => {
+                () = sleep(self.check_timeout()), if earlier.is_some() => {
                     status.send_modify(|status| status.copy = earlier.take());
                     download.await
                 }

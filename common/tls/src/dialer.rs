@@ -18,7 +18,7 @@ use tokio::{
 /// How long an address may take to accept a connection before the next one is tried as well (RFC 8305, section 5).
 const HEAD_START: Duration = Duration::from_millis(250);
 /// How long a connection waits for the resolver if the name's earlier addresses are known. A later answer serves the next one.
-const RESOLVER_PATIENCE: Duration = Duration::from_millis(100);
+const RESOLVER_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The addresses of each `HOST:PORT`. The one that was reached last is at the end.
 type Addresses = HashMap<String, Vec<SocketAddr>>;
@@ -50,7 +50,7 @@ impl Dialer {
         let (dialer, key) = (self.clone(), name.clone());
         let resolving = tokio::spawn(async move { lookup.await.map(|found| dialer.update(key, found)) });
         let resolved = if is_known {
-            timeout(RESOLVER_PATIENCE, resolving).await.unwrap_or(Ok(Ok(())))?
+            timeout(RESOLVER_TIMEOUT, resolving).await.unwrap_or(Ok(Ok(())))?
         } else {
             resolving.await?
         };

@@ -11,6 +11,7 @@
 //! A file that could be read in two ways is refused, or read with a [doubt](Reading::doubts).
 
 mod body;
+mod column_names;
 mod columns;
 mod content;
 mod doubts;
@@ -19,17 +20,16 @@ mod error;
 mod formats;
 mod layout;
 mod metis;
-mod titles;
 
 use std::path::Path;
 
+pub(crate) use column_names::is_vertex_word;
 pub use columns::{Columns, ColumnsError};
 pub(crate) use doubts::about_names;
 pub use error::EdgeListError;
 pub use layout::Shape;
 use silhouette_table::Layout;
 use silhouette_text::{SizeLimit, decode};
-pub(crate) use titles::is_vertex_word;
 
 use crate::{Vertices, input::table::Table};
 

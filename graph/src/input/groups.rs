@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_are_found_with_and_without_titles() {
+    fn groups_are_found_with_and_without_column_names() {
         for (text, column) in [
             ("ann Red\nbo Blue\ncy Red\n", None),
             ("\u{feff}name;team\r\ncy;Red\r\nbo;Blue\r\nann;Red\r\ndi;Green", None),

@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Names of the column that says who owns a vertex.
-const WORKER_TITLES: [&str; 6] = ["worker", "party", "owner", "part", "partition", "site"];
+const WORKER_COLUMN_NAMES: [&str; 6] = ["worker", "party", "owner", "part", "partition", "site"];
 
 /// The declared vertices of a graph, and optionally the worker of each.
 ///
@@ -71,7 +71,7 @@ pub enum VertexListProblem {
     /// The column with the groups is missing or in doubt. The file has these column names.
     #[error("cannot tell which column has the groups; {}", match .0.as_slice() {
         [] => "give a vertex and its group in each line".to_owned(),
-        titles => format!("choose it with --by (by= in Python); the columns are {}", titles.join(", ")),
+        column_names => format!("choose it with --by (by= in Python); the columns are {}", column_names.join(", ")),
     })]
     NoGroups(Vec<String>),
     /// Two workers are probably one, with two spellings.
@@ -106,8 +106,8 @@ impl VertexList {
     }
 
     /// Whether a column with this name has the workers, as `worker` and `party` do.
-    pub fn is_worker_title(title: &str) -> bool {
-        Attribute::Worker.has_title(title)
+    pub fn is_worker_column_name(column_name: &str) -> bool {
+        Attribute::Worker.has_column_name(column_name)
     }
 
     /// The list of vertices with these names, each with its worker if that is known.
@@ -146,23 +146,24 @@ pub(crate) enum Attribute<'a> {
 }
 
 impl Attribute<'_> {
-    fn has_title(self, title: &str) -> bool {
+    fn has_column_name(self, column_name: &str) -> bool {
         match self {
-            Self::Worker => WORKER_TITLES.contains(&&*simplified(title)),
-            Self::Group(given) => simplified(given.unwrap_or("group")) == simplified(title),
+            Self::Worker => WORKER_COLUMN_NAMES.contains(&&*simplified(column_name)),
+            Self::Group(given) => simplified(given.unwrap_or("group")) == simplified(column_name),
         }
     }
 
     /// The columns of the vertex and of the attribute, given the column names.
-    fn columns(self, titles: &Row<'_>) -> Result<(usize, Option<usize>), VertexListProblem> {
-        let fields = &titles.fields;
-        let titled = fields.iter().position(|title| self.has_title(title));
-        let others: Vec<_> = (0..fields.len()).filter(|&at| !fields[at].is_empty() && Some(at) != titled).collect();
-        let first = *others.first().ok_or(VertexListProblem::Invalid(titles.line))?;
+    fn columns(self, column_names: &Row<'_>) -> Result<(usize, Option<usize>), VertexListProblem> {
+        let fields = &column_names.fields;
+        let with_header = fields.iter().position(|column_name| self.has_column_name(column_name));
+        let others: Vec<_> =
+            (0..fields.len()).filter(|&at| !fields[at].is_empty() && Some(at) != with_header).collect();
+        let first = *others.first().ok_or(VertexListProblem::Invalid(column_names.line))?;
         let vertex = others.iter().copied().find(|&at| is_vertex_word(&fields[at])).unwrap_or(first);
-        match (self, titled, &others[..]) {
-            (Self::Worker, ..) => Ok((first, titled)),
-            (Self::Group(_), Some(_), _) => Ok((vertex, titled)),
+        match (self, with_header, &others[..]) {
+            (Self::Worker, ..) => Ok((first, with_header)),
+            (Self::Group(_), Some(_), _) => Ok((vertex, with_header)),
             (Self::Group(None), None, &[one, other]) => Ok((vertex, Some(if vertex == one { other } else { one }))),
             _ => Err(VertexListProblem::NoGroups(fields.iter().map(ToString::to_string).collect())),
         }
@@ -185,11 +186,12 @@ impl Content for Attribute<'_> {
         let repeat =
             seconds.len() * 2 <= rows.len() + 1 && !seconds.iter().any(|word| word.starts_with(char::is_uppercase));
         let follow_ids = rows.iter().skip(1).all(|row| is_digits(row.field(0)) || row.field(0).contains('@'));
-        let are_titled = rows.iter().take(1).flat_map(|row| &row.fields).any(|title| self.has_title(title));
+        let has_header =
+            rows.iter().take(1).flat_map(|row| &row.fields).any(|column_name| self.has_column_name(column_name));
         let follow_quotes = rows.iter().any(|row| row.written.starts_with('"') && row.fields.len() > 1);
         let are_pairs = rows.iter().all(|row| row.fields.len() == 2);
         let is_even = sample.evenness() == sample.first_rows.len();
-        Fit::only_if(follow_quotes || are_pairs && (repeat || follow_ids) || are_titled && is_even)
+        Fit::only_if(follow_quotes || are_pairs && (repeat || follow_ids) || has_header && is_even)
     }
 
     fn has_default_columns(&self, sample: &Sample<'_>, row: &silhouette_table::Row<'_>) -> bool {
@@ -199,7 +201,7 @@ impl Content for Attribute<'_> {
             *self != Self::Worker && is_vertex_word(row.field(1)) && groups.len() < sample.first_rows.len()
         };
         sample.first_row().is_some_and(|first| first.line == row.line)
-            && (row.fields.iter().any(|title| self.has_title(title))
+            && (row.fields.iter().any(|column_name| self.has_column_name(column_name))
                 || is_vertex_word(row.field(0))
                 || has_groups_first())
     }
@@ -262,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn names_may_have_spaces_and_a_title() {
+    fn names_may_have_spaces_and_a_column_name() {
         for text in [
             "Jon Snow\nArya Stark\nBran\n",
             "name\r\nJon Snow\r\nArya Stark\r\nBran",

@@ -138,7 +138,7 @@ fn columns_in_doubt_are_pointed_out_and_can_be_chosen() {
 }
 
 #[test]
-fn a_name_that_was_cut_off_is_read_below_titles() {
+fn a_name_that_was_cut_off_is_read_below_column_names() {
     let rows = "ann,bo\nbo [sal,cy\n";
     assert_eq!(named(&format!("Source,Target\n{rows}"), None), ("ann/bo bo [sal/cy".to_owned(), String::new()));
     for file in [rows, "(source,target)\n(ann,bo)\n(bo,cy)\n", "Source,Target\nann,bo\ncy,?\n"] {
@@ -147,7 +147,7 @@ fn a_name_that_was_cut_off_is_read_below_titles() {
 }
 
 #[test]
-fn bare_titles_of_the_ends_are_trusted_among_other_columns() {
+fn bare_column_names_of_the_ends_are_trusted_among_other_columns() {
     let file = "id,Source,Target,Type,weight,book\n0,ann,bo,Undirected,3,1\n";
     assert_eq!(named(file, None), ("ann/bo".to_owned(), String::new()));
     assert!(named("employee,manager,from,to\nann,bo,2019,2021\n", None).1.contains("--columns"));
@@ -207,10 +207,10 @@ fn ordinary_lists_and_their_first_lines_raise_no_doubt() {
         ("follower_id,user_id\n", |_, one, other| format!("{one},{other}\n")),
         ("from,to,time\n", |edge, one, other| format!("p{one},p{other},{edge}\n")),
     ];
-    for (titles, line) in forms {
+    for (column_names, line) in forms {
         for length in [100, 300, edges.len()] {
             let lines: String = edges[..length].iter().map(|&(edge, (one, other))| line(edge, one, other)).collect();
-            assert_eq!(named(&format!("{titles}{lines}"), None).1, "", "{titles}{lines}");
+            assert_eq!(named(&format!("{column_names}{lines}"), None).1, "", "{column_names}{lines}");
         }
     }
 }

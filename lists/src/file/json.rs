@@ -39,8 +39,8 @@ pub(super) fn key_fields(text: &str, kind: KeyKind) -> Option<FileError> {
 
     let paths = fields.iter().filter(is_plain).find(|field| kind == KeyKind::Url && field.paths * 2 > most);
     let hosts = || with_keys().filter(|field| field.pages == 0);
-    let is_titled = |field: &&Field| ["domain", "host", "name"].iter().any(|it| field.name.to_lowercase().contains(it));
-    if let (None, Some(paths), Some(hosts)) = (urls, paths, hosts().find(is_titled).or_else(|| hosts().next())) {
+    let is_named = |field: &&Field| ["domain", "host", "name"].iter().any(|it| field.name.to_lowercase().contains(it));
+    if let (None, Some(paths), Some(hosts)) = (urls, paths, hosts().find(is_named).or_else(|| hosts().next())) {
         return Some(FileError::JsonUrlParts { host: hosts.name.clone(), path: paths.name.clone() });
     }
 

@@ -167,7 +167,7 @@ fn encodings_are_decoded_and_latin_1_in_a_comment_is_harmless() {
 }
 
 #[test]
-fn columns_are_selected_by_title_or_number() {
+fn columns_are_selected_by_name_or_number() {
     for (content, columns) in [
         ("id,Domain,label\n1,a.example,x\n2,b.example,y\n", "domain,label"),
         ("id,domain,label\n1,a.example,x\n2,b.example,y\n", "2,3"),

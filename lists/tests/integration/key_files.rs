@@ -95,7 +95,7 @@ fn a_row_whose_key_may_not_be_whole_is_reported_and_its_neighbours_are_read() {
 }
 
 #[test]
-fn a_column_is_measured_against_its_titles() {
+fn a_column_is_measured_against_its_column_names() {
     let refusal = read(&table("id,url\n", &[&format!("%,{MAP}")]), KeyKind::Url, "url").expect_err("each URL is cut");
     assert!(refusal.contains("more fields than the header row"), "{refusal}");
 }
@@ -125,10 +125,10 @@ fn sound_files_are_read_without_a_message() {
     assert_eq!(whole.expect("they are lines").keys, [(2, "Alder, Ann".to_owned()), (3, "Birch, Bo".to_owned())]);
 }
 
-/// Titles, and six rows in which `%` stands for their number.
-fn table(titles: &str, rows: &[&str]) -> String {
+/// A header row, and six rows in which `%` stands for their number.
+fn table(column_names: &str, rows: &[&str]) -> String {
     let row = |(number, row): (u8, &&str)| row.replace('%', &number.to_string()) + "\n";
-    (1..=6).zip(rows.iter().cycle()).map(row).fold(titles.to_owned(), |text, row| text + &row)
+    (1..=6).zip(rows.iter().cycle()).map(row).fold(column_names.to_owned(), |text, row| text + &row)
 }
 
 /// The last word of some advice.
@@ -149,7 +149,7 @@ fn publishers_are_advised_the_column_that_has_the_keys() {
         "192.0.2.% - - [02/Jan/2027:10:00:00 +0000] \"GET /a HTTP/1.1\" 200 5 \"https://s%.example/a\" \"curl\"";
     const ZEEK: &str = "#separator \\x09\n#fields\tts\tid.orig_h\tid.resp_h\thost\turi\treferrer\n\
                         #types\ttime\taddr\taddr\tstring\tstring\tstring\n";
-    for (titles, rows) in [
+    for (column_names, rows) in [
         ("", &[SQUID][..]),
         ("", &[SQUID, TUNNEL, TUNNEL]),
         ("", &[SQUID, FAILED, FAILED, SQUID, FAILED]),
@@ -162,10 +162,10 @@ fn publishers_are_advised_the_column_that_has_the_keys() {
         ("", &["%|https://feed.example/report/%|https://s%.example/a"]),
         ("file,url\n", &["invoice%.zip,https://s%.example/a"]),
     ] {
-        let text = table(titles, rows);
+        let text = table(column_names, rows);
         for kind in [KeyKind::Url, KeyKind::Domain] {
             let refusal = try_read(kind, b"", &[(text.as_bytes(), "")]).err().expect(&text).to_string();
-            if kind == KeyKind::Url && titles == ZEEK {
+            if kind == KeyKind::Url && column_names == ZEEK {
                 let of_hosts = try_read(kind, b"", &[(text.as_bytes(), "host")]).err().expect(&text).to_string();
                 assert!(
                     advised_column(&refusal).is_none() && of_hosts.contains("whole sites would be listed"),
@@ -197,7 +197,7 @@ fn spellings(kind: KeyKind) -> Vec<&'static str> {
     }
 }
 
-/// The titles and a row of each form. `KEY` stands for the key, and a comma for the separator.
+/// The header and a row of each form. `KEY` stands for the key, and a comma for the separator.
 const FORMS: [(&str, &str); 13] = [
     ("", "KEY"),
     ("url\n", "KEY"),
@@ -220,14 +220,14 @@ fn any_file() -> impl Strategy<Value = (KeyKind, String, usize)> {
         .prop_flat_map(|kind| (Just(kind), prop::collection::vec((select(spellings(kind)), any::<bool>()), 1..6)));
     let marks = (select(vec![",", ";", "\t", "|"]), select(vec!["\n", "\r\n", "\r"]));
     (keys, select(&FORMS), marks, any::<bool>()).prop_map(
-        |((kind, keys), (titles, row), (separator, end), has_quotes)| {
-            let mut text = titles.replace(',', separator);
+        |((kind, keys), (column_names, row), (separator, end), has_quotes)| {
+            let mut text = column_names.replace(',', separator);
             for (number, (key, is_quoted)) in keys.into_iter().enumerate() {
                 let key = if has_quotes && is_quoted { format!("\"{key}\"") } else { key.to_owned() };
                 text += &row.replace(',', separator).replace("KEY", &key).replace('%', &number.to_string());
                 text.push('\n');
             }
-            (kind, text.replace('\n', end), titles.lines().count() + 1)
+            (kind, text.replace('\n', end), column_names.lines().count() + 1)
         },
     )
 }

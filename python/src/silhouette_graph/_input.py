@@ -172,7 +172,7 @@ def array_edges(given: Any, columns: Columns | None, declared: Declared) -> Read
 
 
 def find_shape(
-    titles: list[Hashable],
+    column_names: list[Hashable],
     columns: Sequence[Array] | Array,
     chosen: tuple[str, str] | None,
     declared: Declared,
@@ -188,9 +188,9 @@ def find_shape(
     margin = len(columns) - height
     if chosen is None and (height == 2 or margin in (0, 1)):
         rows, width = CORNER, CORNER + (margin == 1)
-        titles, columns = titles[:width], columns[:width]
+        column_names, columns = column_names[:width], columns[:width]
     cells = [list(map(as_text, row)) for row in zip(*(column[:rows].tolist() for column in columns), strict=True)]
-    return _native.find_shape(list(map(str, titles)), cells, is_array, chosen, declared)
+    return _native.find_shape(list(map(str, column_names)), cells, is_array, chosen, declared)
 
 
 def as_text(value: Any) -> str:
@@ -236,14 +236,14 @@ def matrix_edges(matrix: Any) -> Edges:
 
 def frame_edges(frame: Any, columns: Columns | None, declared: Declared) -> Reading:
     """Returns the edges of a frame of pandas or polars that has one in each row, or that is an adjacency matrix."""
-    titles, chosen = list(frame.columns), None
+    column_names, chosen = list(frame.columns), None
     if columns is not None:
         pair = column_pair(columns)
-        if any(title not in titles for title in pair):
-            raise ValueError(f"there are no columns {pair[0]!r} and {pair[1]!r}; the frame has {titles}")
-        chosen = str(titles.index(pair[0]) + 1), str(titles.index(pair[1]) + 1)
-    elif len(titles) < 2:
-        raise ValueError(f"edges are a frame with two columns or more, not {titles}")
+        if any(column_name not in column_names for column_name in pair):
+            raise ValueError(f"there are no columns {pair[0]!r} and {pair[1]!r}; the frame has {column_names}")
+        chosen = str(column_names.index(pair[0]) + 1), str(column_names.index(pair[1]) + 1)
+    elif len(column_names) < 2:
+        raise ValueError(f"edges are a frame with two columns or more, not {column_names}")
     if not len(frame):
         return with_ends([], []), []
     if hasattr(frame, "iloc"):
@@ -253,16 +253,16 @@ def frame_edges(frame: Any, columns: Columns | None, declared: Declared) -> Read
         ]
     else:
         series = [np.asarray(column) for column in frame.get_columns()]
-    vertices = titles[-len(frame) :]
+    vertices = column_names[-len(frame) :]
     if chosen is None and (order := column_order(frame)) is not None:
         # As in the frame's CSV file, the index comes first.
         vertices = list(frame.index)
-        titles, series = ["", *vertices], [frame.index.to_numpy(), *(series[column] for column in order)]
-    shape, ends, doubts = find_shape(titles, series, chosen, declared)
+        column_names, series = ["", *vertices], [frame.index.to_numpy(), *(series[column] for column in order)]
+    shape, ends, doubts = find_shape(column_names, series, chosen, declared)
     if shape == "matrix":
         edges = named_matrix_edges(series, vertices)
     elif shape == "columns":
-        edges = with_ends(*np.array(series[int(titles[0] == "") :], dtype=object).T)
+        edges = with_ends(*np.array(series[int(column_names[0] == "") :], dtype=object).T)
     else:
         # As in a file, a row with only one end has a vertex without an edge.
         ones, others = (series[end] for end in ends)
@@ -281,11 +281,18 @@ def is_present(column: Array) -> npt.NDArray[np.bool_]:
 
 def column_order(frame: Any) -> list[int] | None:
     """Returns the column of each row, if the index has the same names as the columns and does not just count."""
-    titles = list(frame.columns)
-    if not hasattr(frame, "iloc") or len(titles) != len(frame) or titles == list(frame.index) == [*range(len(titles))]:
+    column_names = list(frame.columns)
+    if (
+        not hasattr(frame, "iloc")
+        or len(column_names) != len(frame)
+        or column_names == list(frame.index) == [*range(len(column_names))]
+    ):
         return None
     # A CSV file gives numbers in the index, and text in the column names.
-    positions, names = {str(title): at for at, title in enumerate(titles)}, list(map(str, frame.index))
+    positions, names = (
+        {str(column_name): at for at, column_name in enumerate(column_names)},
+        list(map(str, frame.index)),
+    )
     return [positions[name] for name in names] if sorted(names) == sorted(positions) else None
 
 

@@ -80,10 +80,14 @@ def with_workers(given: Any) -> tuple[Iterable[Any], Iterable[Any] | None]:
     """Returns the vertices of a list, mapping, Series or frame, and their workers if it has those."""
     given = with_index(given)
     if hasattr(given, "columns"):
-        titles = list(given.columns)
-        found = [title for title in titles if has_workers(title, given[title], is_first=title == titles[0])]
-        found.sort(key=lambda title: str(title).lower() != "worker")
-        others = [title for title in titles if title not in found[:1]]
+        column_names = list(given.columns)
+        found = [
+            column_name
+            for column_name in column_names
+            if has_workers(column_name, given[column_name], is_first=column_name == column_names[0])
+        ]
+        found.sort(key=lambda column_name: str(column_name).lower() != "worker")
+        others = [column_name for column_name in column_names if column_name not in found[:1]]
         is_indexed = not others or is_indexed_by_vertex(given[others[0]])
         return given.index if is_indexed else listed_values(given[others[0]]), given[found[0]] if found else None
     if hasattr(given, "iloc"):
@@ -128,11 +132,11 @@ def read_vertices(vertices: Any) -> tuple[_native.VertexList, dict[str, Hashable
     return _native.VertexList(list(zip(names, owners, strict=True))), {} if are_numbers(array) else names
 
 
-def has_workers(title: Hashable, column: Any, *, is_first: bool) -> bool:
+def has_workers(column_name: Hashable, column: Any, *, is_first: bool) -> bool:
     """Returns whether a column has workers. A first one with a name such as `site` may also have the vertices."""
-    is_certain = str(title).lower() == "worker"
+    is_certain = str(column_name).lower() == "worker"
     return is_certain or (
-        _native.VertexList.is_worker_title(str(title)) and (not is_first or len(set(column)) < len(column))
+        _native.VertexList.is_worker_column_name(str(column_name)) and (not is_first or len(set(column)) < len(column))
     )
 
 

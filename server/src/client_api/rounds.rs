@@ -196,7 +196,7 @@ async fn seal(
         caller.check_round(state, &RoundName::Uid(uid))?;
         // Otherwise the round would lack the pairs of a worker only because memory was short.
         if let Some(round) = state.live_round(uid).filter(|round| starts.line.is_waiting_to_grow(round)) {
-            return Err(ApiError::Passing(Box::new(ApiError::InLine { id: round.id().clone() })));
+            return Err(ApiError::Temporary(Box::new(ApiError::InLine { id: round.id().clone() })));
         }
         is_open(state, uid)
     };

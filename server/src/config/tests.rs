@@ -278,15 +278,15 @@ fn workers_of_one_large_round_may_wait_within_two_gibibytes() {
 
 #[test]
 fn public_downloads_leave_most_memory_and_connections_to_lookups() {
-    let places = |open_files, memory_bytes| {
+    let permits = |open_files, memory_bytes| {
         let mut effective = EffectiveConfiguration::default();
         effective.configuration.retrieval.public_downloads = vec!["daily".to_owned()];
         effective.configuration.web.addr = Some(([127, 0, 0, 1], 7604).into());
         let limits = effective.fitted(Allowance { open_files, memory_bytes }).configuration.limits;
         (limits.anonymous_downloads.get(), limits.web_connections.get())
     };
-    assert_eq!([places(524_288, 8 << 30), places(524_288, 1 << 30)], [(128, 2_048), (32, 2_048)]);
-    assert_eq!(places(1_024, 8 << 30), (24, 99));
+    assert_eq!([permits(524_288, 8 << 30), permits(524_288, 1 << 30)], [(128, 2_048), (32, 2_048)]);
+    assert_eq!(permits(1_024, 8 << 30), (24, 99));
 }
 
 #[test]

@@ -50,7 +50,7 @@ const MAX_INPUTS_PER_READY: usize = 256;
 
 /// Election timeouts without a leader after which a fenced member campaigns. By then a sound voter would have won, unless
 /// it lacks entries that only the fenced member can send it.
-const FENCED_PATIENCE: u32 = 10;
+const FENCED_ELECTION_TIMEOUTS: u32 = 10;
 
 pub(super) struct RaftThread {
     pub(super) shared: Arc<Shared>,
@@ -390,9 +390,9 @@ impl RaftThread {
     fn destroy_shredded(&mut self) -> Result<(), StopReason> {
         let ShreddedRounds { last, since: Some(since), .. } = self.replica.shredded else { return Ok(()) };
         self.replica.shredded.has_sent_snapshot |= self.shared.snapshots.is_being_sent();
-        let RaftSettings { snapshot_idle, snapshot_patience, .. } = self.settings;
-        let patience = if self.replica.shredded.has_sent_snapshot { snapshot_patience } else { snapshot_idle };
-        if since.elapsed() < patience && self.is_log_needed(last) {
+        let RaftSettings { snapshot_idle, snapshot_timeout, .. } = self.settings;
+        let timeout = if self.replica.shredded.has_sent_snapshot { snapshot_timeout } else { snapshot_idle };
+        if since.elapsed() < timeout && self.is_log_needed(last) {
             return Ok(());
         }
         let applied = LogIndex(self.node.raft.raft_log.applied);
@@ -469,7 +469,9 @@ impl RaftThread {
                 self.node.tick();
                 self.hand_over();
             }
-            _ if self.shared.status.borrow().leader_silence() >= FENCED_PATIENCE * self.settings.election_timeout() => {
+            _ if self.shared.status.borrow().leader_silence()
+                >= FENCED_ELECTION_TIMEOUTS * self.settings.election_timeout() =>
+            {
                 self.node.tick();
             }
             StateRole::Follower => self.tick_without_campaign(),

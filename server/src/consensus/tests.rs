@@ -45,7 +45,7 @@ pub(crate) fn settings() -> RaftSettings {
         tick: Duration::from_millis(20),
         election_ticks: 5_000,
         snapshot_idle: Duration::from_secs(1),
-        snapshot_patience: Duration::from_secs(1),
+        snapshot_timeout: Duration::from_secs(1),
         ..RaftSettings::default()
     }
 }

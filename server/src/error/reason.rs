@@ -8,7 +8,7 @@ use crate::state::Rejection;
 impl ApiError {
     pub fn reason(&self) -> Reason {
         match self {
-            Self::Passing(refusal) => refusal.reason(),
+            Self::Temporary(refusal) => refusal.reason(),
             Self::Rejected(rejection) => of_rejection(rejection),
             Self::RoundNotFound { .. }
             | Self::RoundEnded { .. }

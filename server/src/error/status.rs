@@ -87,7 +87,7 @@ impl ApiError {
                 vec![("limit", limit.to_string())]
             }
             Self::Revoked { credential } => vec![(REVOKED, (*credential).to_owned())],
-            Self::WithMemoryAdvice { refusal, .. } | Self::Passing(refusal) => refusal.metadata(),
+            Self::WithMemoryAdvice { refusal, .. } | Self::Temporary(refusal) => refusal.metadata(),
             Self::GrantBudgetExceeded { id, bytes, limit, rounds, .. } => vec![
                 ("roundId", id.to_string()),
                 ("bytes", bytes.to_string()),
@@ -142,7 +142,7 @@ impl ApiError {
         let longest = match self {
             // Part of the backlog never returns, and the queue must not run dry meanwhile.
             Self::TooManyQueries { backlog, .. } => (*backlog / 2).max(2 * MIN_PAUSE),
-            Self::LimitReached { .. } | Self::Passing(_) => RETRY_AFTER * 3 / 2,
+            Self::LimitReached { .. } | Self::Temporary(_) => RETRY_AFTER * 3 / 2,
             _ => return None,
         };
         Some(longest.mul_f64(0.5 + random_fraction() / 2.0))
@@ -249,7 +249,7 @@ impl From<ApiError> for Status {
             details.add_bad_request_violation(violation.field, &violation.sentence);
         }
         let pause = refusal.draw_pause();
-        if reason.is_worth_waiting() || matches!(refusal, ApiError::TokenKeyUnknown { .. } | ApiError::Passing(_)) {
+        if reason.is_worth_waiting() || matches!(refusal, ApiError::TokenKeyUnknown { .. } | ApiError::Temporary(_)) {
             details.set_retry_info(Some(pause.unwrap_or(RETRY_AFTER)));
         }
         let mut status = Self::with_error_details(reason.code(), refusal.to_string(), details);

@@ -1,6 +1,6 @@
-//! The place of a download without credentials, which it loses if its client stops reading.
+//! The permit of a download without credentials, which it loses if its client stops reading.
 //!
-//! The place also stands for the download's memory. It is therefore taken until the connection has sent the last part,
+//! The permit also stands for the download's memory. It is therefore taken until the connection has sent the last part,
 //! which can be long after the call has ended.
 
 use std::{sync::Arc, time::Duration};
@@ -13,10 +13,10 @@ use super::shared::Share;
 
 /// A download without credentials.
 #[derive(Debug, Clone)]
-pub(crate) struct AnonymousDownload(Arc<Place>);
+pub(crate) struct AnonymousDownload(Arc<DownloadPermit>);
 
 #[derive(Debug)]
-struct Place {
+struct DownloadPermit {
     _share: Share,
     /// Notified whenever the connection takes a part, or has sent one.
     progress: watch::Sender<()>,
@@ -39,10 +39,10 @@ impl AnonymousDownload {
                 stalled.cancel();
             }
         });
-        Self(Arc::new(Place { _share: share, progress }))
+        Self(Arc::new(DownloadPermit { _share: share, progress }))
     }
 
-    /// Makes a part of the response keep the place until it is sent.
+    /// Makes a part of the response keep the permit until it is sent.
     pub(super) fn track(&self, bytes: Bytes) -> Bytes {
         self.0.progress.send_replace(());
         Bytes::from_owner(UnsentPart { bytes, download: self.clone() })

@@ -82,7 +82,7 @@ fn each_kind_of_call_has_an_independent_limit() {
         held.extend(permits);
     }
     drop(held);
-    assert_eq!(fill(&limits, QUERY, None).0.len(), 2, "places are given back");
+    assert_eq!(fill(&limits, QUERY, None).0.len(), 2, "permits are given back");
 }
 
 #[test]

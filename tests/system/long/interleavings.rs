@@ -26,7 +26,7 @@ use crate::a_series_is_replaced_whole::ids;
 const SHORT_RETENTION: Duration = Duration::from_secs(2);
 
 /// Longer than any call is held, so that no client repeats one.
-const PATIENCE: Duration = Duration::from_mins(2);
+const LONG_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Action {
@@ -98,7 +98,7 @@ impl Command {
         let (releases, mut calls) = mpsc::unbounded_channel();
         let relay = Relay::start(&race.cluster.endpoints()[0], Turns { releases, unheld }).await?;
         let client = Client::builder().endpoint(relay.endpoint()).discover_members(false);
-        let series = client.timeout(PATIENCE).attempt_timeout(PATIENCE).build()?.series(series);
+        let series = client.timeout(LONG_TIMEOUT).attempt_timeout(LONG_TIMEOUT).build()?.series(series);
         let task = match action {
             Action::Publish(value) => {
                 tokio::spawn(async move { publish(&series, is_hashed, value, RoundSpec::NEVER).await })

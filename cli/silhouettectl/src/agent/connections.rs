@@ -94,11 +94,11 @@ impl Listener {
                 Some(_) = connections.join_next() => {}
                 accepted = self.socket.accept(), if connections.len() < port.max_connections() => match accepted {
                     Ok((stream, _)) => {
-                        let place = Arc::clone(&lasting).try_acquire_owned().ok();
+                        let permit = Arc::clone(&lasting).try_acquire_owned().ok();
                         let (routes, stop) = (Arc::clone(&routes), stop.clone());
                         connections.spawn(async move {
-                            serve_connection(stream, place.is_some(), port, &routes, &stop).await;
-                            drop(place);
+                            serve_connection(stream, permit.is_some(), port, &routes, &stop).await;
+                            drop(permit);
                         });
                     }
                     Err(_) => sleep(ACCEPT_PAUSE).await,
@@ -129,14 +129,14 @@ async fn serve_connection(stream: TcpStream, is_lasting: bool, port: Port, route
     let mut server = http1::Builder::new();
     server.keep_alive(is_lasting).max_buf_size(BUFFER_BYTES);
     let mut connection = pin!(server.serve_connection(TokioIo::new(stream), service));
-    let patience = if is_lasting { IDLE_TIME } else { SHORT_TIME };
-    let (mut time_limit, mut is_stopping) = (patience, false);
+    let idle_timeout = if is_lasting { IDLE_TIME } else { SHORT_TIME };
+    let (mut time_limit, mut is_stopping) = (idle_timeout, false);
     loop {
         tokio::select! {
             biased;
             // An error needs no report: the client has noticed it, or is gone.
             _ = &mut connection => return,
-            () = requested.notified() => time_limit = routes.deadline + patience,
+            () = requested.notified() => time_limit = routes.deadline + idle_timeout,
             () = stop.cancelled(), if !is_stopping => {
                 is_stopping = true;
                 connection.as_mut().graceful_shutdown();

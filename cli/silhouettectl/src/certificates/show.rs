@@ -86,8 +86,8 @@ impl Listing {
 
 impl View for Listing {
     fn table(&self, wide: bool) -> String {
-        let titles = ["NAME", "ROLE", "EXPIRES"].into_iter().chain(self.changes.then_some("CHANGE"));
-        let mut table = Table::new(titles, wide.then_some("FINGERPRINT"), "HOSTS");
+        let header = ["NAME", "ROLE", "EXPIRES"].into_iter().chain(self.changes.then_some("CHANGE"));
+        let mut table = Table::new(header, wide.then_some("FINGERPRINT"), "HOSTS");
         for row in &self.certificates {
             let expires = if row.revoked { "<revoked>".to_owned() } else { row.expires.clone() };
             let change = self.changes.then(|| or_none(row.change));

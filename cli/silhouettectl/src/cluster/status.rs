@@ -81,9 +81,9 @@ pub(crate) fn distinct(nodes: impl IntoIterator<Item = Node>) -> Vec<Node> {
 
 impl View for ClusterStatus {
     fn table(&self, wide: bool) -> String {
-        let titles = ["ENDPOINT", "MEMBER", "VERSION", "DISK", "ROLE", "TERM", "INDEX", "APPLIED", "ROUNDS"];
+        let header = ["ENDPOINT", "MEMBER", "VERSION", "DISK", "ROLE", "TERM", "INDEX", "APPLIED", "ROUNDS"];
         let more = if wide { &["NAME", "INSTANCE"][..] } else { &[] };
-        let mut table = Table::new(titles, more.iter().copied(), "ERRORS");
+        let mut table = Table::new(header, more.iter().copied(), "ERRORS");
         self.nodes.iter().for_each(|node| node.add_to(&mut table, wide));
         let mut text = table.render();
         if !self.findings.is_empty() {

@@ -46,7 +46,7 @@ pub(crate) enum InputError {
         source_name: String,
         /// Where, and what is wrong.
         problem: LocatedProblem,
-        /// What to do if the first line is meant to be titles.
+        /// What to do if the first line is meant to be a header row.
         advice: &'static str,
     },
     /// The content is not a table with keys in the selected column.

@@ -10,7 +10,7 @@ use reqwest::{Url, header::HeaderMap};
 
 /// The shortest part of a longer credential that is hidden.
 const SHORTEST_PART: usize = 8;
-/// The shortest credential. Anything shorter, such as `v2` or `url`, protects nothing, and may be the title of a column.
+/// The shortest credential. Anything shorter, such as `v2` or `url`, protects nothing, and may be the name of a column.
 const SHORTEST_SECRET: usize = 4;
 /// More lower-case letters in a row are taken for a key.
 const LONGEST_WORD: usize = 12;

@@ -123,9 +123,9 @@ fn likely_mistakes_are_reported_by_line() {
 }
 
 #[test]
-fn titles_are_suspected_and_the_advice_works() {
+fn column_names_are_suspected_and_the_advice_works() {
     let pairs = |pairs: [(&str, &str); 2]| pairs.map(|(key, value)| (key.into(), value.into())).to_vec();
-    for (titles, rows) in [
+    for (column_names, rows) in [
         (["vertex", "level"], [("a", "1"), ("b", "2.5")]),
         (["Person", "Alter in Jahren"], [("a", "1"), ("b", "2")]),
         (["customer", "home"], [("c1", "Paris"), ("c2", "Rome")]),
@@ -142,12 +142,12 @@ fn titles_are_suspected_and_the_advice_works() {
             ("p.tsv", None, "\t"),
             ("-", Some(Format::Tsv), "\t"),
         ] {
-            let lines = std::iter::once(titles).chain(rows.map(<[&str; 2]>::from));
+            let lines = std::iter::once(column_names).chain(rows.map(<[&str; 2]>::from));
             let content = lines.map(|fields| fields.join(separator) + "\n").collect::<String>();
             let read =
                 |header| publication(name, content.as_bytes(), Layout { format, header, no_header: false }, TEXT);
             let Publication { suspected_header, warnings, .. } = read(false).expect(&content);
-            assert_eq!(suspected_header.is_some(), titles[1] != "7", "{content:?}");
+            assert_eq!(suspected_header.is_some(), column_names[1] != "7", "{content:?}");
             let messages: Vec<_> = suspected_header.iter().map(ToString::to_string).chain(warnings).collect();
             assert!(
                 matches!(messages[..], [ref message] if message.contains("line 1: ") && message.contains("add --header"))
@@ -180,7 +180,7 @@ fn ordinary_first_pairs_cause_no_warning() {
 }
 
 #[test]
-fn titles_that_are_not_a_valid_pair_are_refused_with_advice_that_works() {
+fn column_names_that_are_not_a_valid_pair_are_refused_with_advice_that_works() {
     for content in ["vertex,level\na,1\n", "vertex\tlevel\na\t1\n", "vertex level\na 1\n", ",0\na,1\n"] {
         let read = |header| {
             publication("-", content.as_bytes(), Layout { format: None, header, no_header: false }, ValueType::I64)
@@ -192,14 +192,14 @@ fn titles_that_are_not_a_valid_pair_are_refused_with_advice_that_works() {
 }
 
 #[test]
-fn skipping_titles_loses_no_pair_and_no_quotes() {
-    let titled = Layout { format: None, header: true, no_header: false };
-    let pairs = |content: &str| publication("-", content.as_bytes(), titled, TEXT).expect(content).listed();
+fn skipping_column_names_loses_no_pair_and_no_quotes() {
+    let with_header = Layout { format: None, header: true, no_header: false };
+    let pairs = |content: &str| publication("-", content.as_bytes(), with_header, TEXT).expect(content).listed();
     assert_eq!(pairs("{\"key\": \"a\", \"value\": \"1\"}\n"), [(b"a".to_vec(), b"1".to_vec())]);
     assert_eq!(pairs("key\tvalue\na\t\"1\"\n"), [(b"a".to_vec(), b"\"1\"".to_vec())]);
     assert_eq!(pairs("value\tnote\tkey\n1\tx\ta\n"), [(b"a".to_vec(), b"1".to_vec())]);
     for content in ["vertex,level\na,1\n", "vertex\tlevel\na\t1\n", "vertex\na\n"] {
-        assert_eq!(keys("-", content.as_bytes(), titled, TEXT).expect(content), [b"a"]);
+        assert_eq!(keys("-", content.as_bytes(), with_header, TEXT).expect(content), [b"a"]);
     }
 }
 
@@ -262,14 +262,14 @@ proptest! {
     fn a_file_that_was_saved_again_has_the_same_pairs(
         pairs in prop::collection::btree_map("[a-z][a-z0-9\u{e4} .-]{0,6}[a-z\u{4e00}]", "[a-z0-9.]{1,5}", 1..12),
         variant in variant(),
-        titled: bool,
+        with_header: bool,
     ) {
         let rows: Vec<[&str; 2]> = pairs.iter().map(|(key, value)| [&key[..], value]).collect();
-        // A first row with this word is taken for titles.
-        prop_assume!(titled || !rows[0].contains(&"key"));
+        // A first row with this word is taken for a header.
+        prop_assume!(with_header || !rows[0].contains(&"key"));
         let expected: Vec<Pair> = pairs.iter().map(|(key, value)| (key.clone().into(), value.clone().into())).collect();
-        let titles = if titled { vec![["Key", "VALUE "]] } else { vec![] };
-        let table = [titles, rows.clone()].concat();
+        let column_names = if with_header { vec![["Key", "VALUE "]] } else { vec![] };
+        let table = [column_names, rows.clone()].concat();
         for (name, rows, separator) in
             [("p.tsv", &rows, "\t"), ("-", &rows, "\t"), ("p.csv", &table, ","), ("p.csv", &table, ";"), ("p.csv", &table, "\t")]
         {

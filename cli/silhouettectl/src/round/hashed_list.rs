@@ -11,8 +11,8 @@ use crate::{
     value_type::ValueType,
 };
 
-/// The titles of [`cells`].
-pub(crate) const TITLES: [&str; 4] = ["KEYS", "ENTRIES", "SIGNER", "EXPIRES"];
+/// The header of [`cells`].
+pub(crate) const HEADER: [&str; 4] = ["KEYS", "ENTRIES", "SIGNER", "EXPIRES"];
 
 /// How many digits of a public key a narrow table shows: enough to tell a publisher's keys apart.
 const SIGNER_DIGITS: usize = 8;
@@ -121,7 +121,7 @@ pub(super) async fn parts_with(client: &Client, round: &Round) -> Result<Option<
     }))
 }
 
-/// The cells below [`TITLES`].
+/// The cells below [`HEADER`].
 pub(crate) fn cells(list: &HashedList, wide: bool) -> [String; 4] {
     let signer = list.signature.as_ref().map(|signature| {
         signature.signer.to_string().chars().take(if wide { usize::MAX } else { SIGNER_DIGITS }).collect::<String>()

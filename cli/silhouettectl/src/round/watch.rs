@@ -66,7 +66,7 @@ impl View for ChangeDocument {
     fn table(&self, wide: bool) -> String {
         let mut table = RoundRow::table(wide, false).at_least(&WIDTHS);
         if !self.first {
-            table = table.untitled();
+            table = table.without_header();
         }
         self.row.add_to(&mut table, wide, false);
         table.render()

@@ -71,8 +71,8 @@ impl View for AllSeries {
         // Without a hashed list, these columns would be empty.
         let has_hashed = self.0.iter().any(|document| document.hashed_list.is_some());
         let columns = ListColumns::of(self.0.iter().filter_map(|document| document.serving.as_ref()), wide);
-        let titles = if has_hashed { columns.titles() } else { vec!["CAPACITY"] };
-        let mut table = Table::new(["NAME", "SERVING", "ROUNDS"], titles, "AGE");
+        let header = if has_hashed { columns.header() } else { vec!["CAPACITY"] };
+        let mut table = Table::new(["NAME", "SERVING", "ROUNDS"], header, "AGE");
         for SeriesDocument { series, round_id, rounds, serving, .. } in &self.0 {
             let serving = serving.as_ref();
             let about_list = if has_hashed {
@@ -103,7 +103,7 @@ struct HashedRounds {
 impl View for HashedRounds {
     fn table(&self, wide: bool) -> String {
         let columns = ListColumns::of(self.rounds.iter(), wide);
-        let mut table = Table::new(["NAME", "PHASE", "COMPLETE"], columns.titles(), "AGE");
+        let mut table = Table::new(["NAME", "PHASE", "COMPLETE"], columns.header(), "AGE");
         for round in &self.rounds {
             let is_complete = if round.is_readable_list() { "yes" } else { "no" };
             let cells = [round.id.clone(), round.phase.to_string(), is_complete.to_owned()];
@@ -128,8 +128,8 @@ impl ListColumns {
         Self { has_parts: rounds.any(|round| !round.parts.is_empty()), wide }
     }
 
-    fn titles(&self) -> Vec<&'static str> {
-        hashed_list::TITLES.into_iter().chain(self.has_parts.then_some("PARTS")).chain(["CHANGED"]).collect()
+    fn header(&self) -> Vec<&'static str> {
+        hashed_list::HEADER.into_iter().chain(self.has_parts.then_some("PARTS")).chain(["CHANGED"]).collect()
     }
 
     /// The cells for a round of any kind.

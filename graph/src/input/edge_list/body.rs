@@ -16,7 +16,7 @@ pub(super) const MIN_ROWS: usize = 6;
 pub(super) struct Body<'t, 'a> {
     pub(super) table: &'t Table<'a>,
     /// A name for each column, or none at all. That of row numbers is empty.
-    pub(super) titles: Vec<Cow<'a, str>>,
+    pub(super) column_names: Vec<Cow<'a, str>>,
     /// The last line that is not a part of the body.
     pub(super) above: usize,
     /// The first rows; a file has at least one.

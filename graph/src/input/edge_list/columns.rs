@@ -8,7 +8,7 @@ use silhouette_text::lines;
 use super::{
     EdgeList, EdgeListError, Read, Reading,
     body::{Body, MIN_ROWS, weight},
-    doubts, ends, titles,
+    column_names, doubts, ends,
 };
 use crate::{input::table::Row, vertices::number};
 
@@ -34,9 +34,9 @@ impl Columns {
 
     /// The indices of the two columns whose names mark them as the ends of an edge, or else of the only two columns
     /// that are not attributes such as a weight.
-    pub fn find(titles: &[impl AsRef<str>]) -> Option<[usize; 2]> {
-        let titles: Vec<_> = titles.iter().map(|title| Cow::Borrowed(title.as_ref())).collect();
-        titles::ends(&titles).or_else(|| titles::candidates(&titles).try_into().ok())
+    pub fn find(column_names: &[impl AsRef<str>]) -> Option<[usize; 2]> {
+        let column_names: Vec<_> = column_names.iter().map(|column_name| Cow::Borrowed(column_name.as_ref())).collect();
+        column_names::ends(&column_names).or_else(|| column_names::candidates(&column_names).try_into().ok())
     }
 
     fn by_number(&self) -> Option<[usize; 2]> {
@@ -44,8 +44,10 @@ impl Columns {
         Some([one?, other?])
     }
 
-    fn by_title(&self, titles: &[Cow<'_, str>]) -> Option<[usize; 2]> {
-        let position = |column: &String| titles.iter().position(|title| title.to_lowercase() == column.to_lowercase());
+    fn by_column_name(&self, column_names: &[Cow<'_, str>]) -> Option<[usize; 2]> {
+        let position = |column: &String| {
+            column_names.iter().position(|column_name| column_name.to_lowercase() == column.to_lowercase())
+        };
         let [one, other] = self.0.each_ref().map(position);
         Some([one?, other?])
     }
@@ -75,27 +77,28 @@ impl fmt::Display for Columns {
 impl<'a> Body<'_, 'a> {
     /// The columns of the ends, and the doubts about them.
     pub(super) fn choose(&self) -> Result<([usize; 2], Vec<String>), EdgeListError> {
-        const DOUBT: &str = "the column titles leave open which columns are the ends of an edge; if these are \
+        const DOUBT: &str = "the column names leave open which columns are the ends of an edge; if these are \
                              the wrong ones, choose others with --columns (columns= in Python)";
-        let mut candidates = titles::candidates(&self.titles);
+        let mut candidates = column_names::candidates(&self.column_names);
         if candidates.len() > 2 && candidates[0] == 0 && self.sample.len() >= MIN_ROWS && self.has_row_numbers() {
             candidates.remove(0);
         }
         if candidates.len() > 2 {
             candidates.retain(|column| !self.is_binary(*column));
         }
-        let (ends, is_open) = match (self.hints.columns, titles::ends(&self.titles), &candidates[..]) {
+        let (ends, is_open) = match (self.hints.columns, column_names::ends(&self.column_names), &candidates[..]) {
             (Some(chosen), ..) => (self.find(chosen)?, false),
             (None, Some(ends), _) => {
-                let others = (0..self.titles.len()).filter(|column| !ends.contains(column));
-                let others: Vec<_> = others.map(|column| self.titles[column].clone()).collect();
-                let has_rivals = ends[0] > 0 && titles::candidates(&others).len() >= 2 && !self.has_vertex_rows();
+                let others = (0..self.column_names.len()).filter(|column| !ends.contains(column));
+                let others: Vec<_> = others.map(|column| self.column_names[column].clone()).collect();
+                let has_rivals = ends[0] > 0 && column_names::candidates(&others).len() >= 2 && !self.has_vertex_rows();
                 (
                     ends,
-                    has_rivals && !titles::is_certain_source(&self.titles, ends[0]) || titles::ends(&others).is_some(),
+                    has_rivals && !column_names::is_certain_source(&self.column_names, ends[0])
+                        || column_names::ends(&others).is_some(),
                 )
             }
-            _ if matches!(self.titles.len(), 0 | 2) => ([0, 1], false),
+            _ if matches!(self.column_names.len(), 0 | 2) => ([0, 1], false),
             (.., &[one, other]) => ([one, other], self.columns_of_declared_vertices() != [one, other]),
             _ => return Err(EdgeListError::UnknownColumns(self.all_columns())),
         };
@@ -121,11 +124,12 @@ impl<'a> Body<'_, 'a> {
     /// below a name that leaves its meaning open.
     fn columns_of(&self, is_vertex: impl Fn(&str) -> bool) -> Vec<usize> {
         let has_vertices = |&column: &usize| {
-            let may_have_numbers = self.titles.get(column).is_some_and(|title| !titles::is_attribute(title));
+            let may_have_numbers =
+                self.column_names.get(column).is_some_and(|column_name| !column_names::is_attribute(column_name));
             let counts = |cell: &&str| is_vertex(cell) && (may_have_numbers || !is_number(cell));
             !self.is_binary(column) && self.cells(column).filter(counts).count() * 2 > self.cells(column).count()
         };
-        (0..self.titles.len().max(self.sample[0].fields.len())).filter(has_vertices).collect()
+        (0..self.column_names.len().max(self.sample[0].fields.len())).filter(has_vertices).collect()
     }
 
     fn columns_of_declared_vertices(&self) -> Vec<usize> {
@@ -142,7 +146,8 @@ impl<'a> Body<'_, 'a> {
             self.columns_of(|cell| names.contains(cell))
         };
         // Numbers beside `source` and `target` are ids or properties of the edges.
-        let are_ends_certain = !self.titles.is_empty() && titles::is_certain_source(&self.titles, ends[0]);
+        let are_ends_certain =
+            !self.column_names.is_empty() && column_names::is_certain_source(&self.column_names, ends[0]);
         let is_rival =
             |column: &usize| !(ends.contains(column) || are_ends_certain && self.cells(*column).all(is_number));
         !self.has_vertex_rows() && columns.iter().any(is_rival)
@@ -155,16 +160,16 @@ impl<'a> Body<'_, 'a> {
         let is_bipartite = banner.strip_prefix('%').is_some_and(|rest| rest.split_whitespace().next() == Some("bip"));
         let side = |side: &str, name: Cow<'a, str>| if is_bipartite { format!("{side}-{name}").into() } else { name };
         let is_missing = |name: &str| name.is_empty() || MISSING.contains(&name) && !self.hints.vouch_for(name);
-        let counts_fields = !self.titles.is_empty() && self.hints.columns.and_then(Columns::by_number).is_none();
+        let counts_fields = !self.column_names.is_empty() && self.hints.columns.and_then(Columns::by_number).is_none();
         let ends = |row: Row<'a>| {
             // The ends may have moved to other columns. Between spaces, an empty field cannot be seen.
-            let (fields, titles) = (row.fields.len(), self.titles.len());
+            let (fields, column_names) = (row.fields.len(), self.column_names.len());
             let begins_with_ends = || columns == [0, 1] && row.fields.iter().take(2).all(|end| number(end).is_some());
             if counts_fields
-                && (fields > titles || fields < titles && self.table.separator.is_blank())
+                && (fields > column_names || fields < column_names && self.table.separator.is_blank())
                 && !begins_with_ends()
             {
-                return Err(EdgeListError::Fields { line: row.line, fields, titles });
+                return Err(EdgeListError::Fields { line: row.line, fields, column_names });
             }
             if row.misquoted.iter().any(|column| columns.contains(column)) {
                 return Err(EdgeListError::NotAVertex(row.line, MISQUOTED));
@@ -179,13 +184,14 @@ impl<'a> Body<'_, 'a> {
             };
             Ok((row.line, names))
         };
-        let graph = ends::graph(|| self.rows().map(ends), self.hints, titles::ends(&self.titles).is_some())?;
+        let graph =
+            ends::graph(|| self.rows().map(ends), self.hints, column_names::ends(&self.column_names).is_some())?;
         let [one, other] = columns.map(|column| self.column_name(column));
         let sides = if is_bipartite { " of a bipartite graph, as left-N and right-N" } else { "" };
         let source = format!("columns {one} and {other}{sides}");
         doubts.extend(graph.edges().is_empty().then(|| format!("no row has two different vertices in {source}")));
-        if self.titles.is_empty() && self.hints.columns.is_none() {
-            doubts.extend(self.doubt_without_titles(&graph)?);
+        if self.column_names.is_empty() && self.hints.columns.is_none() {
+            doubts.extend(self.doubt_without_column_names(&graph)?);
         }
         if graph.vertex_set().names().is_some() && !is_bipartite {
             doubts.extend(self.doubt_about_comments());
@@ -195,17 +201,17 @@ impl<'a> Body<'_, 'a> {
 
     /// Neo4j exports rows of vertices, which have no ends, above those of edges.
     fn has_vertex_rows(&self) -> bool {
-        self.titles.starts_with(&["_id".into(), "_labels".into()])
+        self.column_names.starts_with(&["_id".into(), "_labels".into()])
     }
 
     fn column_name(&self, column: usize) -> String {
-        let title = self.titles.get(column).filter(|title| !title.is_empty());
-        title.map_or_else(|| (column + 1).to_string(), |title| title.escape_debug().to_string())
+        let column_name = self.column_names.get(column).filter(|column_name| !column_name.is_empty());
+        column_name.map_or_else(|| (column + 1).to_string(), |column_name| column_name.escape_debug().to_string())
     }
 
     /// The columns, for a message.
     fn all_columns(&self) -> String {
-        match self.titles.len() {
+        match self.column_names.len() {
             0 => format!("{} columns without a header row", self.sample[0].fields.len()),
             all => format!("the columns {}", (0..all).map(|at| self.column_name(at)).collect::<Vec<_>>().join(", ")),
         }
@@ -213,12 +219,15 @@ impl<'a> Body<'_, 'a> {
 
     fn find(&self, chosen: &Columns) -> Result<[usize; 2], EdgeListError> {
         let exists = |&column: &usize| self.sample.iter().any(|row| column < row.fields.len());
-        let found = chosen.by_number().filter(|ends| ends.iter().all(exists)).or_else(|| chosen.by_title(&self.titles));
+        let found = chosen
+            .by_number()
+            .filter(|ends| ends.iter().all(exists))
+            .or_else(|| chosen.by_column_name(&self.column_names));
         found.ok_or_else(|| EdgeListError::NoSuchColumns { wanted: chosen.to_string(), found: self.all_columns() })
     }
 
     /// Why a table without a header row may not have an edge at the beginning of each row.
-    fn doubt_without_titles(&self, graph: &EdgeList) -> Result<Option<String>, EdgeListError> {
+    fn doubt_without_column_names(&self, graph: &EdgeList) -> Result<Option<String>, EdgeListError> {
         // The names may contain spaces, or the row may be a subject, a predicate and an object.
         if self.sample.iter().any(|row| is_word(row.field(2)) && !row.fields[..2].iter().all(|end| is_number(end))) {
             return Err(EdgeListError::UnknownColumns(self.all_columns()));
@@ -233,14 +242,14 @@ impl<'a> Body<'_, 'a> {
         // Column names that are not known occur nowhere else.
         let is_alone =
             |vertex| graph.edges().iter().filter(|&&(one, other)| vertex == one || vertex == other).count() == 1;
-        let may_be_title = |name: &Cow<'_, str>| {
+        let may_be_column_name = |name: &Cow<'_, str>| {
             !name.contains(|letter: char| letter == '@' || letter.is_ascii_digit())
                 && !self.hints.vouch_for(name)
                 && graph.vertex_set().find(name).is_some_and(is_alone)
         };
-        let may_be_titles = graph.edges().len() > 2 && first.fields.iter().take(2).all(may_be_title)
-            || first.fields.len() > 2 && !is_spaced && titles::numbers_columns(first);
-        Ok(may_be_titles.then(|| {
+        let may_be_column_names = graph.edges().len() > 2 && first.fields.iter().take(2).all(may_be_column_name)
+            || first.fields.len() > 2 && !is_spaced && column_names::numbers_columns(first);
+        Ok(may_be_column_names.then(|| {
             format!(
                 "line {} was read as an edge; if it is a header row, remove it or pass its names to --columns \
                  (columns= in Python)",
@@ -253,7 +262,7 @@ impl<'a> Body<'_, 'a> {
     fn doubt_about_comments(&self) -> Option<String> {
         // Above the first edge, only a line with all its fields may be another.
         let first = || self.table.commented_row().map_or(self.sample[0].line, |row| row.line - 1);
-        let above = if self.titles.is_empty() { first() } else { self.above };
+        let above = if self.column_names.is_empty() { first() } else { self.above };
         let is_name =
             |line: &str| self.table.is_comment(line) && line.chars().nth(1).is_some_and(char::is_alphanumeric);
         let (line, _) = (1..).zip(lines(self.table.text)).skip(above).find(|(_, line)| is_name(line))?;

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use silhouette_table::{Content, Fit, Keys, Row, Sample, Separator, is_number};
 
-use super::titles;
+use super::column_names;
 use crate::input::table::{begins_dictionary, is_digits};
 
 /// What a list of edges expects of a table.
@@ -30,9 +30,9 @@ impl Content for Edges {
         let cells: HashSet<_> = below.flat_map(|other| &other.fields).map(|cell| cell.trim()).collect();
         let is_vertex = |field: &str| is_number(field) || !field.is_empty() && cells.contains(field);
         let has_ends = if is_first {
-            titles::surely_name_ends(&row.fields, &cells)
+            column_names::surely_name_ends(&row.fields, &cells)
         } else {
-            is_comment && titles::ends(&row.fields).is_some() && titles::candidates(&row.fields).len() == 2
+            is_comment && column_names::ends(&row.fields).is_some() && column_names::candidates(&row.fields).len() == 2
         };
         has_ends && !row.fields.iter().any(|field| is_vertex(field.trim()))
     }

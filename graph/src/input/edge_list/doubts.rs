@@ -8,8 +8,8 @@ use unicode_normalization::UnicodeNormalization as _;
 use super::{
     Shape,
     body::{Body, MIN_ROWS, weight},
+    column_names::{self, WEIGHTS, is_attribute},
     ends::is_id,
-    titles::{self, WEIGHTS, is_attribute},
 };
 use crate::{Vertices, input::table::Row, vertices::find_alike};
 
@@ -17,8 +17,9 @@ use crate::{Vertices, input::table::Row, vertices::find_alike};
 pub(super) fn about_columns(body: &Body<'_, '_>, ends: [usize; 2]) -> Vec<String> {
     let mut rows: Vec<_> = body.rows().take(Shape::CHECKED_ROWS).collect();
     rows.retain(|row| ends.iter().all(|&end| !row.field(end).is_empty()));
-    let is_unused =
-        |column: &usize| !ends.contains(column) && body.titles.get(*column).is_none_or(|title| !is_attribute(title));
+    let is_unused = |column: &usize| {
+        !ends.contains(column) && body.column_names.get(*column).is_none_or(|column_name| !is_attribute(column_name))
+    };
     let unused: Vec<_> = (0..rows.first().map_or(0, |row| row.width)).filter(is_unused).collect();
     let mut doubts = Vec::new();
     if body.hints.columns.is_none() {
@@ -26,8 +27,9 @@ pub(super) fn about_columns(body: &Body<'_, '_>, ends: [usize; 2]) -> Vec<String
     }
     // A table with a row for every pair marks those without an edge by a weight of 0. Times may also begin with 0.
     let only_other = unused.first().copied().filter(|&column| unused.len() == 1 && !is_sorted(&rows, column));
-    let only_other = only_other.filter(|_| body.titles.is_empty() || has_every_pair(&rows, ends));
-    if let Some(column) = body.titles.iter().position(|title| WEIGHTS.contains(&&*simplified(title))).or(only_other)
+    let only_other = only_other.filter(|_| body.column_names.is_empty() || has_every_pair(&rows, ends));
+    if let Some(column) =
+        body.column_names.iter().position(|column_name| WEIGHTS.contains(&&*simplified(column_name))).or(only_other)
         && values(&rows, column).into_iter().any(|field| weight(field) == Some(0.0))
     {
         let column = column + 1;
@@ -76,9 +78,10 @@ fn better_column(body: &Body<'_, '_>, rows: &[Row<'_>], [one, other]: [usize; 2]
         // The number of a layer or of a type looks like a declared vertex, but far fewer of them occur.
         let is_declared = |declared: &Vertices| new.iter().all(|name| declared.find(name).is_some());
         let has_layers = || replaced == 0 && new.len() > 2 * old.len() && body.hints.declared.is_some_and(is_declared);
-        let has_titles = !body.titles.is_empty();
+        let has_column_names = !body.column_names.is_empty();
         counts_rows
-            || !body.hints.is_of_party && (fits && is_key || (fits || !has_titles && has_layers()) && is_relation())
+            || !body.hints.is_of_party
+                && (fits && is_key || (fits || !has_column_names && has_layers()) && is_relation())
     };
     let mut swaps = unused.iter().flat_map(|&column| [[column, one, other], [column, other, one]]);
     let [column, wrong, kept] =
@@ -86,7 +89,7 @@ fn better_column(body: &Body<'_, '_>, rows: &[Row<'_>], [one, other]: [usize; 2]
     let (first, second) = (column.min(kept), column.max(kept));
     Some(format!(
         "column {wrong} may have row numbers, times or relations instead of vertices; if so, pass --columns \
-         {first},{second} (in Python, columns=({first}, {second}), or their titles for a data frame)"
+         {first},{second} (in Python, columns=({first}, {second}), or their names for a data frame)"
     ))
 }
 
@@ -100,12 +103,12 @@ fn different_kinds(body: &Body<'_, '_>, rows: &[Row<'_>], ends: [usize; 2]) -> O
     if body.hints.declared.is_none() && overlap(&ones, &others) <= 0.05 && is_numeric(&ones) != is_numeric(&others) {
         return Some(format!("one end of the edges has numbers and the other has text; {ADVICE}"));
     }
-    let (one, other) = (body.titles.get(ends[0])?, body.titles.get(ends[1])?);
-    titles::ends(&[one.clone(), other.clone()]).is_none().then_some(())?;
-    if let Some(title) = [one, other].into_iter().find(|title| is_attribute(title)) {
-        return Some(format!("the column {title:?} seems to describe an edge; {ADVICE}"));
+    let (one, other) = (body.column_names.get(ends[0])?, body.column_names.get(ends[1])?);
+    column_names::ends(&[one.clone(), other.clone()]).is_none().then_some(())?;
+    if let Some(column_name) = [one, other].into_iter().find(|column_name| is_attribute(column_name)) {
+        return Some(format!("the column {column_name:?} seems to describe an edge; {ADVICE}"));
     }
-    (is_numeric(&ones) && !ones.is_disjoint(&others) && titles::name_two_kinds([one, other]))
+    (is_numeric(&ones) && !ones.is_disjoint(&others) && column_names::name_two_kinds([one, other]))
         .then(|| format!("{one:?} and {other:?} may be two kinds of thing, but {MERGED}"))
 }
 

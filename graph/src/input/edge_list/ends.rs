@@ -13,17 +13,17 @@ use crate::{input::table::is_digits, vertices::number};
 /// A line, and the ends of its edge. A vertex without an edge is written as a loop.
 type Ends<'a> = Result<(usize, [Cow<'a, str>; 2]), EdgeListError>;
 
-/// Builds the graph of the edges that `read` returns; it may be called twice. `is_titled` says whether
+/// Builds the graph of the edges that `read` returns; it may be called twice. `has_header` says whether
 /// column names identify the ends.
 pub(super) fn graph<'a, I: Iterator<Item = Ends<'a>>>(
     read: impl Fn() -> I,
     hints: Hints<'_>,
-    is_titled: bool,
+    has_header: bool,
 ) -> Result<EdgeList, EdgeListError> {
     let mut edges = Vec::new();
     for ends in read() {
         let (_, [one, other]) = &ends?;
-        let Some(edge) = number(one).zip(number(other)) else { return named_graph(read(), hints, is_titled) };
+        let Some(edge) = number(one).zip(number(other)) else { return named_graph(read(), hints, has_header) };
         edges.push(edge);
     }
     Ok(EdgeList::of_numbers([], edges))
@@ -32,7 +32,7 @@ pub(super) fn graph<'a, I: Iterator<Item = Ends<'a>>>(
 fn named_graph<'a>(
     read: impl Iterator<Item = Ends<'a>>,
     hints: Hints<'_>,
-    is_titled: bool,
+    has_header: bool,
 ) -> Result<EdgeList, EdgeListError> {
     // Each name, in the order of appearance, and the line that it first appears in.
     let (mut names, mut lines) = (Vec::new(), Vec::new());
@@ -53,7 +53,7 @@ fn named_graph<'a>(
     let has_few_words = words * 3 < edges.len() * 2;
     let has_only_numbers = names.iter().all(|name| is_number(name));
     // The punctuation of a format is in many names. Below a header row, a few such names have only been cut off.
-    let may_be_cut_off = is_titled && names.iter().filter(|name| is_syntax(name)).count() <= names.len().div_ceil(4);
+    let may_be_cut_off = has_header && names.iter().filter(|name| is_syntax(name)).count() <= names.len().div_ceil(4);
     for (name, line) in names.iter().map(AsRef::as_ref).zip(lines) {
         let cause = match name {
             "" => "a field is empty; fill it in, or remove the line",

@@ -29,7 +29,7 @@ pub enum EdgeListError {
     Rounded(usize),
     /// A line has more or fewer fields than there are column names.
     #[error(
-        "line {line} has {fields} fields, but there are {titles} column names; put names that contain the separator in \
+        "line {line} has {fields} fields, but there are {column_names} column names; put names that contain the separator in \
          double quotes, or choose columns by number with --columns (columns= in Python)"
     )]
     Fields {
@@ -38,7 +38,7 @@ pub enum EdgeListError {
         /// The number of its fields.
         fields: usize,
         /// The number of column names.
-        titles: usize,
+        column_names: usize,
     },
     /// The table's separator or header row is unclear.
     #[error(transparent)]

@@ -41,41 +41,41 @@ impl Shape {
     /// How many rows are looked at to check a choice of columns.
     pub const CHECKED_ROWS: usize = 20_000;
 
-    /// The shape of a table in memory and the [doubts](Reading::doubts) about it, by the rules for files. `titles` may
+    /// The shape of a table in memory and the [doubts](Reading::doubts) about it, by the rules for files. `column_names` may
     /// be empty, and the first rows suffice. Two short rows have an edge in each column only if the table `is_array`.
     /// With `declared` vertices, the table is taken for one party's edges, as in [`EdgeList::parse_own`].
     pub fn of(
-        titles: &[String],
+        column_names: &[String],
         rows: &[Vec<String>],
         is_array: bool,
         columns: Option<&Columns>,
         declared: Option<&Vertices>,
     ) -> Result<(Self, Vec<String>), EdgeListError> {
-        Self::with_hints(titles, rows, is_array, Hints { columns, declared, is_of_party: declared.is_some() })
+        Self::with_hints(column_names, rows, is_array, Hints { columns, declared, is_of_party: declared.is_some() })
     }
 
     /// Like [`of`](Self::of), for a table that has the whole graph even if its vertices are declared.
     pub fn of_whole(
-        titles: &[String],
+        column_names: &[String],
         rows: &[Vec<String>],
         is_array: bool,
         columns: Option<&Columns>,
         declared: Option<&Vertices>,
     ) -> Result<(Self, Vec<String>), EdgeListError> {
-        Self::with_hints(titles, rows, is_array, Hints { columns, declared, is_of_party: false })
+        Self::with_hints(column_names, rows, is_array, Hints { columns, declared, is_of_party: false })
     }
 
     fn with_hints(
-        titles: &[String],
+        column_names: &[String],
         rows: &[Vec<String>],
         is_array: bool,
         hints: Hints<'_>,
     ) -> Result<(Self, Vec<String>), EdgeListError> {
         let rows = (1..).zip(rows).filter_map(|(line, row)| Row::new(line, row.iter().map(Cow::from).collect()));
-        let (titles, sample): (_, Vec<_>) = (titles.iter().map(Cow::from).collect(), rows.collect());
+        let (column_names, sample): (_, Vec<_>) = (column_names.iter().map(Cow::from).collect(), rows.collect());
         sample.first().ok_or(EdgeListError::Empty)?;
         let table = &Table::new("", Layout::default(), &Keys::Names);
-        shape(&Body { table, titles, above: 0, sample, hints }, is_array)
+        shape(&Body { table, column_names, above: 0, sample, hints }, is_array)
     }
 }
 
@@ -107,7 +107,7 @@ pub(super) fn read(table: &Table<'_>, hints: Hints<'_>) -> Read {
 /// Tells a matrix and an `edge_index` from rows of edges. A table that is small enough to be either gets a doubt.
 fn shape(body: &Body<'_, '_>, is_array: bool) -> Result<(Shape, Vec<String>), EdgeListError> {
     const AS_COLUMNS: &str = "each column was read as an edge; if each of the two rows is one, pass --columns 1,2 \
-                              (in Python, columns=(1, 2), or their titles for a data frame)";
+                              (in Python, columns=(1, 2), or their names for a data frame)";
     const AS_ROWS: &str = "each row was read as an edge, but the table may be a matrix or have an edge in each column; \
                            if the rows are edges, choose their ends with --columns (columns= in Python)";
     let as_rows = |is_in_doubt: bool| {
@@ -120,21 +120,25 @@ fn shape(body: &Body<'_, '_>, is_array: bool) -> Result<(Shape, Vec<String>), Ed
     }
     let (skip, is_file) = (row_names(body), !body.table.text.is_empty());
     let (height, width) = (body.sample.len(), body.sample[0].fields.len() - skip);
-    let has_titles = !body.titles.iter().skip(skip).all(|title| title.ends_with(|last: char| last.is_ascii_digit()));
-    if body.hints.columns.is_some() || has_titles || width < WEIGHTED_EDGE + usize::from(is_file) {
+    let has_column_names = !body
+        .column_names
+        .iter()
+        .skip(skip)
+        .all(|column_name| column_name.ends_with(|last: char| last.is_ascii_digit()));
+    if body.hints.columns.is_some() || has_column_names || width < WEIGHTED_EDGE + usize::from(is_file) {
         return as_rows(false);
     }
     let cells = || body.sample.iter().flat_map(|row| &row.fields[skip..]);
     let is_whole = |field: &Cow<'_, str>| number(field.trim_start_matches('-')).is_some();
     let is_uniform = |row: &Row<'_>| row.fields.iter().all(|field| is_whole(field) == is_whole(&row.fields[0]));
-    let may_have_names = !is_file && body.titles.iter().all(|title| is_digits(title));
+    let may_have_names = !is_file && body.column_names.iter().all(|column_name| is_digits(column_name));
     let are_vertices =
         cells().all(is_whole) || may_have_names && (width > WIDE_EDGE || body.sample.iter().all(is_uniform));
     if height == 2 && !is_ragged(&body.sample) && are_vertices {
         // Short rows could also be two edges with weights and times, whose numbers are not small or not declared.
         let is_short = width <= 2 * WEIGHTED_EDGE;
         let fits = !is_short || body.hints.declared.is_none() || cells().all(|cell| body.hints.vouch_for(cell));
-        if fits && (width > WIDE_EDGE || is_array || width > WEIGHTED_EDGE && !body.titles.is_empty()) {
+        if fits && (width > WIDE_EDGE || is_array || width > WEIGHTED_EDGE && !body.column_names.is_empty()) {
             return Ok((Shape::Columns, is_short.then(|| AS_COLUMNS.to_owned()).into_iter().collect()));
         }
         let are_small = cells().filter_map(|cell| number(cell)).all(|vertex| vertex < 4 * width as u64);
@@ -149,20 +153,20 @@ fn shape(body: &Body<'_, '_>, is_array: bool) -> Result<(Shape, Vec<String>), Ed
         let advice = "write one edge per line, or choose two columns with --columns (columns= in Python)";
         return Err(EdgeListError::Foreign { format: "a matrix, but not like an adjacency matrix", advice });
     }
-    as_rows(width == height && (is_sparse || !body.titles.is_empty()))
+    as_rows(width == height && (is_sparse || !body.column_names.is_empty()))
 }
 
 /// Separates the header row, or a line with sizes, from the rows.
 fn body<'t, 'a>(table: &'t Table<'a>, hints: Hints<'t>) -> Result<Body<'t, 'a>, EdgeListError> {
     let mut sample: Vec<_> = table.rows().take(SAMPLE_ROWS).collect();
-    let (above, titles) = match table.header() {
+    let (above, column_names) = match table.header() {
         Some(row) => (row.line, row.fields),
         None if is_metis(table, is_ragged(sample.get(1..).unwrap_or_default())) => return Err(EdgeListError::Metis),
         None => (sample.first().filter(|first| has_sizes(table, first)).map_or(0, |first| first.line), Vec::new()),
     };
     sample.retain(|row| row.line > above);
     sample.first().ok_or(EdgeListError::Empty)?;
-    Ok(Body { table, titles, above, sample, hints })
+    Ok(Body { table, column_names, above, sample, hints })
 }
 
 /// The numbers that a row begins with.
@@ -199,20 +203,26 @@ fn is_ragged(rows: &[Row<'_>]) -> bool {
 
 /// How many fields of each row come before its data: one if rows have names.
 fn row_names(body: &Body<'_, '_>) -> usize {
-    let are_titles = || body.sample.iter().all(|row| body.titles[1..].contains(&row.fields[0]));
-    usize::from(body.titles.first().is_some_and(|title| title.is_empty() || body.titles.len() > 3 && are_titles()))
+    let are_column_names = || body.sample.iter().all(|row| body.column_names[1..].contains(&row.fields[0]));
+    usize::from(
+        body.column_names
+            .first()
+            .is_some_and(|column_name| column_name.is_empty() || body.column_names.len() > 3 && are_column_names()),
+    )
 }
 
 /// Reads a square matrix whose entries other than 0 are edges, if the table is one.
 fn matrix(body: &Body<'_, '_>) -> Option<(Shape, Vec<String>)> {
     let skip = row_names(body);
-    let size = body.titles.len().max(body.sample[0].fields.len()) - skip;
+    let size = body.column_names.len().max(body.sample[0].fields.len()) - skip;
     (size > 1 && body.rows().take(size + 1).count() == size).then_some(())?;
-    let names = body.titles.get(skip..).filter(|titles| titles.len() == size);
+    let names = body.column_names.get(skip..).filter(|column_names| column_names.len() == size);
     // The column that has the name of each row.
     let (mut weights, mut order) = (HashMap::new(), Vec::new());
     for (one, row) in body.rows().enumerate() {
-        order.extend(body.titles.iter().skip(1).position(|title| skip == 1 && *title == row.fields[0]));
+        order.extend(
+            body.column_names.iter().skip(1).position(|column_name| skip == 1 && *column_name == row.fields[0]),
+        );
         for (other, field) in row.fields.iter().skip(skip).enumerate() {
             let weight = weight(field).filter(|_| other < size)?;
             weights.extend((weight != 0.0).then_some(((one, other), weight.to_bits())));
@@ -226,7 +236,7 @@ fn matrix(body: &Body<'_, '_>) -> Option<(Shape, Vec<String>)> {
     let is_sparse = size >= WIDE_EDGE && 3 * weights.len() < 2 * size * size;
     let has_entries = is_symmetric && size > 2 || size > WEIGHTED_EDGE && (has_only_ones || has_no_loops || is_sparse);
     // pandas numbers the rows and columns of any frame, also of one with a few edges and their weights.
-    let is_certain = has_entries || has_names && (size > WIDE_EDGE || !is_numbered || body.titles[1] != "0");
+    let is_certain = has_entries || has_names && (size > WIDE_EDGE || !is_numbered || body.column_names[1] != "0");
     let doubt = match (has_names, is_certain) {
         (true, false) if size > WEIGHTED_EDGE => {
             Some("the table was read as a matrix; if each row is an edge, pass --columns (columns= in Python)")
@@ -253,7 +263,7 @@ fn matrix(body: &Body<'_, '_>) -> Option<(Shape, Vec<String>)> {
 fn neighbours<'a>(body: &Body<'_, 'a>) -> Option<Read> {
     const DOUBT: &str =
         "a vertex begins several lines, so they may not be lists of neighbours; write one edge per line";
-    (body.titles.is_empty() && body.hints.columns.is_none()).then_some(())?;
+    (body.column_names.is_empty() && body.hints.columns.is_none()).then_some(())?;
     let are_different = body.sample.iter().map(|row| &row.fields[0]).collect::<HashSet<_>>().len() == body.sample.len();
     if !lines(body.table.text).take(body.sample[0].line).any(|line| line.starts_with(NETWORKX)) {
         // In a tree or a road map, no vertex may begin a second row for long, and the map below would grow large.

@@ -79,8 +79,8 @@ impl VertexList {
     }
 
     #[staticmethod]
-    fn is_worker_title(title: &str) -> bool {
-        silhouette_graph::VertexList::is_worker_title(title)
+    fn is_worker_column_name(column_name: &str) -> bool {
+        silhouette_graph::VertexList::is_worker_column_name(column_name)
     }
 
     #[staticmethod]
@@ -114,7 +114,7 @@ impl Groups {
 #[pyfunction]
 #[expect(clippy::needless_pass_by_value, reason = "PyO3 makes the lists")]
 pub(crate) fn find_shape(
-    titles: Vec<String>,
+    column_names: Vec<String>,
     rows: Vec<Vec<String>>,
     is_array: bool,
     chosen: Option<(String, String)>,
@@ -122,7 +122,7 @@ pub(crate) fn find_shape(
 ) -> PyResult<(&'static str, Vec<usize>, Vec<String>)> {
     let find = if matches!(declared, Some((_, false))) { Shape::of } else { Shape::of_whole };
     let (chosen, declared) = (read_columns(chosen)?, declared.as_ref().map(|(list, _)| list.0.vertices()));
-    let found = find(&titles, &rows, is_array, chosen.as_ref(), declared);
+    let found = find(&column_names, &rows, is_array, chosen.as_ref(), declared);
     Ok(match found.map_err(|error| raise(Failure::invalid(&error)))? {
         (Shape::Rows(ends), doubts) => ("rows", ends.into(), doubts),
         (Shape::Columns, doubts) => ("columns", Vec::new(), doubts),

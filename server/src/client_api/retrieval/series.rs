@@ -30,7 +30,7 @@ pub(super) async fn newest_list(
 ) -> Result<ServedList, ApiError> {
     match node.mirror() {
         Some(mirror) => Ok(of_mirror(&mirror, mirror.newest_round(caller, series, old_lists).await?)),
-        None => newest_round(&node.member()?, caller, series, patience(node)).await,
+        None => newest_round(&node.member()?, caller, series, catch_up_timeout(node)).await,
     }
 }
 
@@ -40,7 +40,7 @@ pub(super) async fn named_list(node: &NodeHandle, caller: &Caller, name: &RoundN
         return Ok(of_mirror(&mirror, mirror.round(caller, name, OldLists::Accepted).await?));
     }
     let member = node.member()?;
-    let mut is_confirmed = catch_up(&member, patience(node)).await;
+    let mut is_confirmed = catch_up(&member, catch_up_timeout(node)).await;
     let mut round = servable_round(&member, caller, name).await?;
     if !round.ready.is_list() && !is_confirmed {
         // A refusal is final, so it must not come from a state that is behind.
@@ -75,28 +75,28 @@ fn of_mirror(mirror: &Mirror, round: MirroredRound) -> ServedList {
 }
 
 /// How long a lookup waits for the leader. After an election timeout, the node would no longer count on it anyway.
-fn patience(node: &NodeHandle) -> Duration {
+fn catch_up_timeout(node: &NodeHandle) -> Duration {
     let raft = &node.settings().configuration.raft;
     raft.tick * raft.election_ticks as u32
 }
 
 /// Whether the node has a leader, and catches up with it in time.
-async fn catch_up(member: &Member, patience: Duration) -> bool {
+async fn catch_up(member: &Member, catch_up_timeout: Duration) -> bool {
     let has_leader = member.consensus.status().borrow().leader.is_some();
-    has_leader && matches!(timeout(patience, member.read_index()).await, Ok(Ok(())))
+    has_leader && matches!(timeout(catch_up_timeout, member.read_index()).await, Ok(Ok(())))
 }
 
-/// Finds the round to serve. While there is a leader, the node first catches up with it, for at most `patience`.
+/// Finds the round to serve. While there is a leader, the node first catches up with it, for at most `catch_up_timeout`.
 /// Otherwise it answers from what it knows, so that a series can be read while a majority is down. If it has encoded the
-/// newest round and does not hold it yet, it waits for that with the same patience.
+/// newest round and does not hold it yet, it waits for that just as long.
 async fn newest_round(
     member: &Member,
     caller: &Caller,
     series: &RoundId,
-    patience: Duration,
+    catch_up_timeout: Duration,
 ) -> Result<ServedList, ApiError> {
     caller.check_series(series)?;
-    let mut is_confirmed = catch_up(member, patience).await;
+    let mut is_confirmed = catch_up(member, catch_up_timeout).await;
     loop {
         let mut rounds = member.consensus.lists_of_series(series);
         rounds.retain(|round| caller.may_look_up(&round.id, round.is_for_list));
@@ -112,7 +112,7 @@ async fn newest_round(
         let encodings = &member.encodings;
         let is_held = |uid| encodings.get(uid).is_some();
         let is_near = newest.rounds().all(|uid| encodings.is_about_to_hold(uid) || is_held(uid));
-        let time_limit = if is_near { patience } else { HOLD_WAIT };
+        let time_limit = if is_near { catch_up_timeout } else { HOLD_WAIT };
         join_all(newest.rounds().map(|uid| hold_within(member, uid, time_limit))).await;
         let with_encoding = |ready: ReadyRound| Some(ServableRound { held: encodings.get(ready.uid)?, ready });
         if let Some(round) = rounds.into_iter().filter(|list| list.rounds().all(is_held)).find_map(with_encoding) {

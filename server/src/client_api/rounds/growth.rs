@@ -96,10 +96,10 @@ impl Starts {
         grown.await.map_err(|refusal| {
             let state = member.consensus.state();
             // The rounds that were in the way may all have gone since the refusal.
-            let is_passing = self
+            let is_temporary = self
                 .is_room_coming(&state, now(member, &state), starter, &claim.id, &refusal)
                 .is_some_and(|is_coming| is_coming || matches!(decide(&state), Ok(_) | Err(ApiError::InLine { .. })));
-            if is_passing { ApiError::Passing(Box::new(refusal)) } else { refusal }
+            if is_temporary { ApiError::Temporary(Box::new(refusal)) } else { refusal }
         })
     }
 }

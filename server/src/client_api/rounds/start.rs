@@ -75,13 +75,13 @@ impl Starts {
         self.in_line(member, claim, exists, attempt).await.map_err(|refusal| {
             let advised = |refusal| advise(&member.consensus.state(), caller, request, refusal);
             match refusal {
-                ApiError::Passing(refusal) => ApiError::Passing(Box::new(advised(*refusal))),
+                ApiError::Temporary(refusal) => ApiError::Temporary(Box::new(advised(*refusal))),
                 refusal => advised(refusal),
             }
         })
     }
 
-    /// Repeats an `attempt` that gets a passing refusal, for as long as the call may wait in line. It holds no turn meanwhile, since
+    /// Repeats an `attempt` that gets a temporary refusal, for as long as the call may wait in line. It holds no turn meanwhile, since
     /// the rounds that make room need those too.
     pub(super) async fn in_line<T, A: Future<Output = Result<T, ApiError>>>(
         &self,
@@ -94,7 +94,7 @@ impl Starts {
         loop {
             let reserved_bytes = member.consensus.state().reserved_bytes();
             let outcome = attempt().await;
-            let Err(ApiError::Passing(refusal)) = &outcome else {
+            let Err(ApiError::Temporary(refusal)) = &outcome else {
                 self.line.give_up_turn(claim);
                 return outcome;
             };
@@ -121,8 +121,8 @@ impl Starts {
         // Only here are all refusals seen: concurrent starts may pass `decide`, and then fail when they are applied.
         started.await.map_err(|refusal| {
             let state = member.consensus.state();
-            let is_passing = self.is_passing(&state, now(member, &state), caller, request, &refusal);
-            if is_passing { ApiError::Passing(Box::new(refusal)) } else { refusal }
+            let is_temporary = self.is_temporary(&state, now(member, &state), caller, request, &refusal);
+            if is_temporary { ApiError::Temporary(Box::new(refusal)) } else { refusal }
         })
     }
 
@@ -224,7 +224,7 @@ impl Starts {
     ///
     /// Such a start has to wait. If it failed, other workers of its round might start that a moment later, and then wait for this
     /// one for ever.
-    fn is_passing(
+    fn is_temporary(
         &self,
         state: &State,
         now: ClusterTime,

@@ -153,7 +153,7 @@ async fn many_late_answers_to_heartbeats_do_not_make_the_leader_send_the_same_en
 #[tokio::test]
 async fn a_snapshot_outlasts_the_end_of_a_round_in_it() {
     // While a snapshot is sent, keys are not destroyed.
-    let mut nodes = fall_behind(RaftSettings { snapshot_patience: Duration::from_mins(1), ..settings() }).await;
+    let mut nodes = fall_behind(RaftSettings { snapshot_timeout: Duration::from_mins(1), ..settings() }).await;
     // The receiver takes the pause below for a slow transfer.
     nodes[2].settings.snapshot_idle = Duration::from_mins(1);
     nodes[2].restart().await;

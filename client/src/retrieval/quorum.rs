@@ -37,11 +37,11 @@ pub(super) enum Turnout {
 
 /// The nodes whose majority decides.
 #[derive(Debug)]
-pub(super) struct Electorate {
+pub(super) struct Quorum {
     voters: Vec<Address>,
 }
 
-impl Electorate {
+impl Quorum {
     /// The endpoints that the user passed, so that no node can choose who is asked, or, if these are too few, the
     /// voters that one node lists.
     pub(super) async fn of(network: &Arc<Network>, route: Route) -> Result<Self, Error> {

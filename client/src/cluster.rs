@@ -26,11 +26,7 @@ use silhouette_proto::v1::{
     GetDiagnosticsRequest, GetIdentityRequest, GetStatusRequest, MemberAction, SetLogLevelRequest,
     TransferLeadershipRequest,
 };
-use status::read_status;
-pub use status::{
-    ChainLink, ChangeKind, Check, CheckReason, Degradation, Diagnostics, DiskSpace, LoggedChange, NodeStatus,
-    Replication, TlsStatus,
-};
+pub use status::{ChangeKind, Diagnostics, LoggedChange, NodeStatus};
 use tokio::time::{Instant, sleep};
 pub use upgrade::Upgrade;
 
@@ -84,7 +80,7 @@ impl Cluster {
     pub async fn status(&self, node: &Address) -> Result<NodeStatus, Error> {
         let call = Call::reads("asking for the node's status");
         let ask = |connection| async move { cluster(connection).get_status(GetStatusRequest::default()).await };
-        read_status(self.network.call_once(node, call, ask).await?)
+        NodeStatus::from_response(self.network.call_once(node, call, ask).await?)
     }
 
     /// Asks every endpoint, and every member if the client may discover them, for its status. The result has an error

@@ -99,9 +99,8 @@ mod watch;
 
 pub use client::{Client, ClientBuilder};
 pub use cluster::{
-    Add, Addresses, ChainLink, ChangeKind, Check, CheckReason, Cluster, ClusterStep, Configuration, Create,
-    Degradation, Diagnostics, DiskSpace, Identity, Limits, LogIndex, LoggedChange, Member, MemberState, NodeStatus,
-    Recovery, Replication, Term, TlsStatus, Upgrade,
+    Add, Addresses, ChangeKind, Cluster, ClusterStep, Configuration, Create, Diagnostics, Identity, Limits, LogIndex,
+    LoggedChange, Member, MemberState, NodeStatus, Recovery, Term, Upgrade,
 };
 pub use error::Error;
 pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid};

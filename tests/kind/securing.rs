@@ -107,7 +107,7 @@ async fn a_cluster_enables_tls_rotates_its_authority_under_load_and_disables_tls
     let administrator = sandbox.client_as("administrator").await?.endpoints(sandbox.services()).build()?;
     within(TIME_LIMIT, "every node has dropped the old authority", async || {
         for (node, status) in administrator.cluster().statuses().await {
-            ensure!(status?.tls.is_some_and(|tls| tls.authorities.len() == 1), "{node} still trusts it");
+            ensure!(status?.message.tls.is_some_and(|tls| tls.authorities.len() == 1), "{node} still trusts it");
         }
         Ok(())
     })

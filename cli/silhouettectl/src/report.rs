@@ -356,7 +356,7 @@ mod tests {
             name: "rounds-held".to_owned(),
             ok: false,
             message: "does not hold levels-1".to_owned(),
-            reason: None,
+            reason: silhouette_proto::v1::CheckReason::Unspecified,
         };
         let mut node = NodeReport { rounds: vec![round()], checks: vec![check], ..NodeReport::default() };
         let text = |node: &NodeReport| serde_json::to_string(node).expect("serialises");

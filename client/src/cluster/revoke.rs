@@ -24,7 +24,7 @@ impl Cluster {
     /// entries are those of `revoked` in `access.yaml`.
     ///
     /// Returns whether any entry was new, after waiting briefly for the members to apply them. A member that is cut
-    /// off does so when it is back; until then it counts fewer [`revocations`](super::TlsStatus::revocations).
+    /// off does so when it is back; until then it counts fewer revocations in its [status](Self::status).
     ///
     /// # Errors
     /// [`Error::Refused`] with `INVALID_REQUEST` for an invalid entry.
@@ -54,7 +54,7 @@ impl Cluster {
 
     async fn wait_for_revocations(&self, count: u64) {
         let lags = |status: &NodeStatus| {
-            status.identity.member.is_some() && status.tls.as_ref().is_some_and(|tls| tls.revocations < count)
+            status.identity.member.is_some() && status.message.tls.as_ref().is_some_and(|tls| tls.revocations < count)
         };
         let deadline = Instant::now() + APPLY_TIMEOUT;
         while Instant::now() < deadline

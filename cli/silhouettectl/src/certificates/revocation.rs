@@ -252,7 +252,8 @@ async fn replicate(session: &Session, client: &Client, plan: &Plan, report: &mut
     report.replicated = true;
     let holders = plan.folder.as_ref().map(read_holders).transpose()?;
     let statuses = cluster.statuses().await;
-    let applied = statuses.iter().filter_map(|(_, status)| Some(status.as_ref().ok()?.tls.as_ref()?.revocations)).max();
+    let applied =
+        statuses.iter().filter_map(|(_, status)| Some(status.as_ref().ok()?.message.tls.as_ref()?.revocations)).max();
     for (address, status) in statuses {
         let Some(member) = members.members.iter().find(|member| match &status {
             Ok(status) => status.identity.member == Some(member.id),
@@ -261,11 +262,11 @@ async fn replicate(session: &Session, client: &Client, plan: &Plan, report: &mut
             continue;
         };
         let is_revoked = holders.as_ref().is_some_and(|holders| match &status {
-            Ok(status) => status.tls.as_ref().is_some_and(|tls| holders.is_revoked_for_good(&tls.certificate)),
+            Ok(status) => status.message.tls.as_ref().is_some_and(|tls| holders.is_revoked_for_good(&tls.certificate)),
             Err(_) => holders.node_at(&members, address.as_str()).is_some_and(|node| holders.is_revoked(node)),
         });
         let id = member.id;
-        let problem = match status.map(|status| status.tls) {
+        let problem = match status.map(|status| status.message.tls) {
             tls if is_revoked || matches!(&tls, Ok(Some(tls)) if tls.revoked) => {
                 session.terminal.warn(&[format!(
                     "node {address} is revoked, but is still member {id}; replace it with silhouettectl cluster add \

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use silhouette_client::TlsStatus;
+use silhouette_proto::v1::TlsStatus;
 
 use super::{
     access::AccessFile,
@@ -128,7 +128,7 @@ async fn require_of_every_node(
     // All members, also those that are not among the endpoints.
     let members = cluster.members().await?;
     for (address, status) in cluster.statuses().await {
-        match status.map(|status| status.tls) {
+        match status.map(|status| status.message.tls) {
             Ok(Some(tls)) if holds(&tls) || holders.is_revoked_for_good(&tls.certificate) => {}
             Ok(_) => {
                 return Err(Failure::Rotation(format!(

@@ -12,7 +12,8 @@ pub(crate) use findings::{Finding, findings};
 use futures::future::join;
 use indicatif::BinaryBytes;
 use serde::Serialize;
-use silhouette_client::{ChainLink, CheckReason, Client, Error, MemberId, NodeStatus, Reason};
+use silhouette_client::{Client, Error, MemberId, NodeStatus, Reason};
+use silhouette_proto::v1::{self, CheckReason};
 use silhouette_tls::Life;
 use tokio::time::timeout;
 
@@ -200,7 +201,7 @@ pub(crate) struct Check {
     pub(crate) ok: bool,
     pub(crate) message: String,
     #[serde(skip)]
-    pub(crate) reason: Option<CheckReason>,
+    pub(crate) reason: CheckReason,
 }
 
 /// A round whose data on a node is damaged. The node does not serve the damaged data.
@@ -318,75 +319,80 @@ impl Answer {
 impl From<NodeStatus> for Answer {
     fn from(status: NodeStatus) -> Self {
         let role = if status.leads() { "leader".to_owned() } else { status.identity.state.to_string() };
-        let degradation = |degradation: silhouette_client::Degradation| Degradation {
-            round_id: degradation.round_id,
-            round_uid: degradation.round_uid,
-            message: degradation.message,
+        let (leader, NodeStatus { identity, message, .. }) = (status.leader(), status);
+        let degradation =
+            |v1::Degradation { round_id, round_uid, message }| Degradation { round_id, round_uid, message };
+        let replication = |progress: v1::Progress| Replication {
+            member_id: progress.member_id,
+            matched_index: progress.matched_index,
+            active: progress.active,
+            rounds_missing: progress.rounds_missing,
+            silent_ms: progress.silent_ms,
+            caught_up: progress.caught_up,
         };
-        let replication = |replication: silhouette_client::Replication| Replication {
-            member_id: replication.member.get(),
-            matched_index: replication.matched.get(),
-            active: replication.active,
-            rounds_missing: replication.rounds_missing,
-            silent_ms: u64::try_from(replication.silence.as_millis()).unwrap_or(u64::MAX),
-            caught_up: replication.caught_up,
-        };
+        let knows_disk = message.disk_total_bytes > 0;
         Self {
-            instance_id: status.identity.instance,
-            cluster_id: status.identity.cluster.map(|id| id.to_string()),
-            member_id: status.identity.member.map(MemberId::get),
-            name: status.identity.name,
-            version: status.identity.version,
-            addresses: (&status.identity.addresses).into(),
+            instance_id: identity.instance,
+            cluster_id: identity.cluster.map(|id| id.to_string()),
+            member_id: identity.member.map(MemberId::get),
+            name: identity.name,
+            version: identity.version,
+            addresses: (&identity.addresses).into(),
             role,
-            term: status.term.get(),
-            leader_id: status.leader.map(MemberId::get),
-            first_index: status.first_index.get(),
-            last_index: status.last_index.get(),
-            commit_index: status.commit_index.get(),
-            applied_index: status.applied_index.get(),
-            disk_bytes: status.disk_bytes,
-            disk_free_bytes: status.disk_space.map(|space| space.free_bytes),
-            disk_total_bytes: status.disk_space.map(|space| space.total_bytes),
-            rounds_held: status.rounds_held,
-            rounds_known: status.rounds_known,
-            rounds_at_risk: status.rounds_at_risk,
-            lost_rounds: status.lost_rounds,
-            blocking_rounds: status.blocking_rounds,
-            blocks_all_rounds: status.blocks_all_rounds,
-            draining: status.draining,
-            checks: status.checks.into_iter().map(Check::from).collect(),
-            fence: status.fence,
-            storage_damage: status.storage_damage,
-            degradations: status.degradations.into_iter().map(degradation).collect(),
-            tls: status.tls.map(Tls::from),
-            replication: status.replication.into_iter().map(replication).collect(),
-            upgrade_blocker_ids: status.upgrade_blockers.into_iter().map(MemberId::get).collect(),
+            term: message.term,
+            leader_id: leader.map(MemberId::get),
+            first_index: message.first_index,
+            last_index: message.last_index,
+            commit_index: message.commit_index,
+            applied_index: message.applied_index,
+            disk_bytes: message.disk_bytes,
+            disk_free_bytes: knows_disk.then_some(message.disk_free_bytes),
+            disk_total_bytes: knows_disk.then_some(message.disk_total_bytes),
+            rounds_held: message.rounds_held,
+            rounds_known: message.rounds_known,
+            rounds_at_risk: message.rounds_at_risk,
+            lost_rounds: message.lost_round_ids,
+            blocking_rounds: message.blocking_rounds,
+            blocks_all_rounds: message.blocks_all_rounds,
+            draining: message.draining,
+            checks: message.checks.into_iter().map(Check::from).collect(),
+            fence: unless_empty(message.fence),
+            storage_damage: unless_empty(message.storage_damage),
+            degradations: message.degradations.into_iter().map(degradation).collect(),
+            tls: message.tls.map(Tls::from),
+            replication: message.progress.into_iter().map(replication).collect(),
+            upgrade_blocker_ids: message.upgrade_blocker_ids,
         }
     }
 }
 
-impl From<silhouette_client::TlsStatus> for Tls {
-    fn from(tls: silhouette_client::TlsStatus) -> Self {
+impl From<v1::TlsStatus> for Tls {
+    fn from(tls: v1::TlsStatus) -> Self {
         const DAY: i64 = 24 * 60 * 60;
+        let time = |milliseconds| SystemTime::UNIX_EPOCH + Duration::from_millis(milliseconds);
         let seconds =
             |time: SystemTime| time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs().cast_signed();
-        let now = SystemTime::now();
-        let link = |link: ChainLink| (link.name, Life { from: link.valid_from, until: link.expires });
+        let (now, expires) = (SystemTime::now(), time(tls.certificate_expires_ms));
+        let link =
+            |link: v1::ChainLink| (link.name, Life { from: time(link.valid_from_ms), until: time(link.expires_ms) });
         Self {
             expiring: expiring(&tls.chain.into_iter().map(link).collect::<Vec<_>>(), now),
-            rules_digest: tls.rules_digest,
+            rules_digest: unless_empty(tls.rules_digest),
             revocations: tls.revocations,
             revoked: tls.revoked,
             revoked_peers: tls.revoked_peers,
             plaintext_addresses: tls.plaintext_addresses,
             accepts_plaintext: tls.accepts_plaintext,
             plaintext_callers: tls.plaintext_callers,
-            certificate_expires: humantime::format_rfc3339_seconds(tls.certificate_expires).to_string(),
-            certificate_days_left: (seconds(tls.certificate_expires) - seconds(now)).div_euclid(DAY),
-            problem: tls.problem,
+            certificate_expires: humantime::format_rfc3339_seconds(expires).to_string(),
+            certificate_days_left: (seconds(expires) - seconds(now)).div_euclid(DAY),
+            problem: unless_empty(tls.problem),
         }
     }
+}
+
+fn unless_empty(text: String) -> Option<String> {
+    Some(text).filter(|text| !text.is_empty())
 }
 
 /// Those of a node's certificates that have little of their time left, given the name and the life of each.
@@ -402,9 +408,9 @@ fn expiring(links: &[(String, Life)], now: SystemTime) -> Vec<Expiring> {
     links.iter().filter(|(_, life)| life.ends_soon(now)).map(describe).collect()
 }
 
-impl From<silhouette_client::Check> for Check {
-    fn from(check: silhouette_client::Check) -> Self {
-        Self { name: check.name, ok: check.ok, message: check.message, reason: check.reason }
+impl From<v1::Check> for Check {
+    fn from(check: v1::Check) -> Self {
+        Self { reason: check.reason(), name: check.name, ok: check.ok, message: check.message }
     }
 }
 
@@ -414,8 +420,12 @@ mod tests {
     use crate::cluster::members::{AddressesDocument, MemberDocument};
 
     fn node(member: u64, role: &str, failing: &[&str]) -> Node {
-        let check =
-            |name: &&str| Check { name: (*name).to_owned(), ok: false, message: "a sentence".to_owned(), reason: None };
+        let check = |name: &&str| Check {
+            name: (*name).to_owned(),
+            ok: false,
+            message: "a sentence".to_owned(),
+            reason: CheckReason::Unspecified,
+        };
         let answer = Answer {
             instance_id: format!("{member:032x}"),
             cluster_id: Some("c1".to_owned()),

@@ -1,10 +1,11 @@
 //! Chooses the member to recover from, and refuses while the old cluster could still take writes.
 
-use silhouette_proto::RECOVERED_CLUSTER_PREFIX;
-
-use crate::{
-    Address, Check, CheckReason, Cluster, Configuration, Error, Member, MemberState, NodeStatus, Reason, Round,
+use silhouette_proto::{
+    RECOVERED_CLUSTER_PREFIX,
+    v1::{Check, CheckReason},
 };
+
+use crate::{Address, Cluster, Configuration, Error, Member, MemberState, NodeStatus, Reason, Round};
 
 /// An endpoint that has answered.
 #[derive(Debug)]
@@ -34,25 +35,25 @@ impl Node {
 
     /// Why its member has stopped, if it has.
     fn fault(&self) -> Option<&Check> {
-        self.status.checks.iter().find(|check| check.name == "disk" && !check.ok)
+        self.status.message.checks.iter().find(|check| check.name == "disk" && !check.ok)
     }
 
     /// Whether its cluster continues elsewhere, with its original or after a recovery.
     pub(super) fn is_copy(&self) -> bool {
-        let reason = self.fault().and_then(|fault| fault.reason);
+        let reason = self.fault().map(Check::reason);
         matches!(reason, Some(CheckReason::CopyOfRunningMember | CheckReason::GivenUp))
     }
 
     /// Whether it has stopped for good, although its data is sound.
     fn has_left(&self) -> bool {
-        self.is_copy() || self.fault().is_some_and(|fault| fault.reason == Some(CheckReason::AheadOfLeader))
+        self.is_copy() || self.fault().is_some_and(|fault| fault.reason() == CheckReason::AheadOfLeader)
     }
 
     /// Why its data cannot be trusted, or it may not start again.
     fn defect(&self) -> Option<&String> {
-        let NodeStatus { fence, storage_damage, .. } = &self.status;
+        let message = &self.status.message;
         let fault = self.fault().filter(|_| !self.has_left()).map(|fault| &fault.message);
-        fault.or(fence.as_ref()).or(storage_damage.as_ref())
+        fault.or([&message.fence, &message.storage_damage].into_iter().find(|problem| !problem.is_empty()))
     }
 }
 
@@ -90,14 +91,16 @@ pub(super) fn choose<'a>(
             None => Ok(Survivor { node, is_resumed: true, given_up: Vec::new() }),
         };
     }
-    if let Some(led) = with_data.iter().find(|node| node.status.leader.is_some()) {
+    if let Some(led) = with_data.iter().find(|node| node.status.leader().is_some()) {
         return Err(needs_no_recovery(led));
     }
 
     // As in an election, since a longer log may end with entries that a later leader has replaced.
     let sound = members().filter(|(node, _)| node.defect().is_none());
     let (node, configuration) = sound
-        .max_by_key(|(node, _)| (node.status.last_term, node.status.last_index, node.status.rounds_held))
+        .max_by_key(|(node, _)| {
+            (node.status.message.last_term, node.status.message.last_index, node.status.message.rounds_held)
+        })
         .ok_or_else(|| no_sound_member(with_data[0]))?;
     let is_able = |voter: &&Member| {
         with_data.iter().any(|node| node.status.identity.instance == voter.instance && !node.has_left())
@@ -220,7 +223,6 @@ mod tests {
     use silhouette_proto::v1;
 
     use super::*;
-    use crate::cluster::status::read_status;
 
     fn identity(member: u64) -> v1::Identity {
         let addresses = v1::Addresses {
@@ -240,8 +242,10 @@ mod tests {
     }
 
     fn node(number: u64, status: v1::GetStatusResponse, configuration: Option<Configuration>) -> Node {
-        let (endpoint, status) =
-            (format!("node-{number}:1").parse().expect("an address"), read_status(status).expect("valid"));
+        let (endpoint, status) = (
+            format!("node-{number}:1").parse().expect("an address"),
+            NodeStatus::from_response(status).expect("valid"),
+        );
         Node { endpoint, status, configuration, rounds: Vec::new() }
     }
 
@@ -285,23 +289,24 @@ mod tests {
             problem(&nodes, &[])
                 .starts_with("node-2:1 has the latest sound data, and only one disk can be kept; stop node-1:1,")
         );
-        nodes[1].status.fence = Some("its pairs differ".to_owned());
+        nodes[1].status.message.fence = "its pairs differ".to_owned();
         assert!(problem(&nodes, &[]).starts_with("node-1:1 has the latest"));
         assert!(problem(&nodes[1..], &[]).ends_with("node-2:1: its pairs differ"));
     }
 
     #[test]
     fn a_stopped_member_is_sound_only_if_its_reason_says_so() {
-        let stopped = |reason| {
+        let stopped = |reason: CheckReason| {
             let mut nodes = [voter(1, (1, 9)), empty(2), empty(3), empty(4), empty(5)];
             let message = "this member is ahead of its leader".to_owned();
-            nodes[0].status.checks = vec![Check { name: "disk".to_owned(), ok: false, message, reason }];
+            nodes[0].status.message.checks =
+                vec![Check { name: "disk".to_owned(), ok: false, message, reason: reason.into() }];
             problem(&nodes, &[])
         };
         for sound in [CheckReason::AheadOfLeader, CheckReason::GivenUp, CheckReason::CopyOfRunningMember] {
-            assert_eq!(stopped(Some(sound)), "");
+            assert_eq!(stopped(sound), "");
         }
-        for defect in [Some(CheckReason::LostWrites), None] {
+        for defect in [CheckReason::LostWrites, CheckReason::Unspecified] {
             assert!(stopped(defect).ends_with("node-1:1: this member is ahead of its leader"));
         }
     }

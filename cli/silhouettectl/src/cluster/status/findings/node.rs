@@ -1,7 +1,7 @@
 //! Finds problems that nodes report about themselves.
 
 use indicatif::BinaryBytes;
-use silhouette_client::CheckReason;
+use silhouette_proto::v1::CheckReason;
 
 use super::{
     Evidence, Finding, Severity,
@@ -155,7 +155,7 @@ fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) 
             "it catches up by itself; if it does not, its disk is too slow or its CPUs are overloaded",
             without_leader(&format!("curl -s http://{}/metrics | grep wal_fsync", answer.addresses.http)),
         ),
-        "rounds-held" if check.reason == Some(CheckReason::FilesUnreadable) => (
+        "rounds-held" if check.reason == CheckReason::FilesUnreadable => (
             "only other members can answer lookups in these rounds",
             "its files are kept: remove the cause, and it serves them again by itself; if it was once started as another user, \
              give its data directory back to its own user with chown -R",
@@ -166,37 +166,37 @@ fn failed(evidence: &Evidence<'_>, node: &Node, answer: &Answer, check: &Check) 
             "it fetches them from other members by itself; if it does not, see its log",
             ("silhouettectl round list".to_owned(), true),
         ),
-        "disk" if check.reason == Some(CheckReason::LostWrites) => (
+        "disk" if check.reason == CheckReason::LostWrites => (
             "it has stopped serving, and such a disk can make the cluster lose acknowledged pairs",
             "if it runs on a copy of its data directory, start it on the original; otherwise replace it with a new node \
              whose disk honours flushes, and check the disks of the other nodes",
             replacement(),
         ),
-        "disk" if check.reason == Some(CheckReason::AheadOfLeader) => (
+        "disk" if check.reason == CheckReason::AheadOfLeader => (
             "it has stopped serving, and has writes that other members lack",
             "to keep those writes, empty the other nodes and run cluster recover, which loses what was written since the \
              restore; to give them up, replace this member with a new, empty node",
             replacement(),
         ),
-        "disk" if check.reason == Some(CheckReason::GivenUp) => (
+        "disk" if check.reason == CheckReason::GivenUp => (
             "it serves nothing, so that clients cannot take the old cluster for the recovered one",
             "empty its data directory, and add it to the recovered cluster; to read writes that the survivor had missed, first \
              recover a separate cluster from this node alone",
             without_leader(&format!("silhouettectl cluster recover --dry-run --endpoints {}", node.endpoint)),
         ),
-        "disk" if check.reason == Some(CheckReason::CopyOfRunningMember) => (
+        "disk" if check.reason == CheckReason::CopyOfRunningMember => (
             "it serves nothing, so that it cannot disturb the cluster of its original",
             "to make a separate cluster of it, keep one copy, empty the others, and recover; otherwise stop it and delete the copy",
             without_leader(&recovery(evidence)),
         ),
-        "disk" if check.reason == Some(CheckReason::DirectoryMoved) => (
+        "disk" if check.reason == CheckReason::DirectoryMoved => (
             "it has stopped serving, so that its data is not split between two directories",
             "put the original back, and the node restarts by itself; or stop the node, and point --data-dir at the original; \
              if the original was deleted, as by a move to another file system, replace the member with a new, empty node, \
              or rebuild the cluster if it has no other",
             status(),
         ),
-        "disk" if check.reason == Some(CheckReason::TooManyOpenFiles) => (
+        "disk" if check.reason == CheckReason::TooManyOpenFiles => (
             "it cannot serve while it cannot open files",
             "raise its limit on open files (ulimit -Hn), or that of its machine; it then returns by itself",
             status(),

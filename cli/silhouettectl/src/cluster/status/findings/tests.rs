@@ -1,6 +1,7 @@
 //! Tests each finding with the state that causes it.
 
-use silhouette_client::{CheckReason, Reason};
+use silhouette_client::Reason;
+use silhouette_proto::v1::CheckReason;
 
 use super::*;
 use crate::cluster::{
@@ -68,12 +69,12 @@ fn with(member: u64, change: impl FnOnce(&mut Answer)) -> Node {
     node
 }
 
-fn failed_check(name: &str, reason: Option<CheckReason>) -> Check {
+fn failed_check(name: &str, reason: CheckReason) -> Check {
     Check { name: name.to_owned(), ok: false, message: "a sentence".to_owned(), reason }
 }
 
 fn failing(member: u64, check: &str) -> Node {
-    Node { ready: false, ..with(member, |answer| answer.checks.push(failed_check(check, None))) }
+    Node { ready: false, ..with(member, |answer| answer.checks.push(failed_check(check, CheckReason::Unspecified))) }
 }
 
 /// A node with an empty disk where a member was.
@@ -176,7 +177,7 @@ fn a_silent_member_is_reported_with_the_effect_of_another_failure() {
 fn a_lost_majority_is_reported_first_and_the_missing_leader_is_not() {
     let alone = with(2, |answer| answer.leader_id = None);
     let mut alone = Node { ready: false, ..alone };
-    let leaderless = failed_check("leader", None);
+    let leaderless = failed_check("leader", CheckReason::Unspecified);
     alone.answer.as_mut().expect("it answers").checks.push(leaderless);
     let findings = findings_of(&[silent(1), alone, silent(3)]);
     let objects: Vec<_> = findings.iter().map(|finding| finding.object.as_str()).collect();
@@ -392,8 +393,8 @@ fn each_failing_check_says_why_it_matters_and_what_to_type() {
 
 #[test]
 fn a_disk_that_has_lost_synced_writes_is_to_be_replaced() {
-    let check = failed_check("disk", Some(CheckReason::LostWrites));
-    let consequence = failed_check("leader", None);
+    let check = failed_check("disk", CheckReason::LostWrites);
+    let consequence = failed_check("leader", CheckReason::Unspecified);
     let lossy = Node { ready: false, ..with(2, |answer| answer.checks.extend([check, consequence])) };
     assert_eq!(
         only(findings_of(&[node(1), lossy, node(3)])).command,
@@ -404,14 +405,14 @@ fn a_disk_that_has_lost_synced_writes_is_to_be_replaced() {
 #[test]
 fn advice_follows_the_reason_of_a_check_and_not_its_message() {
     for (name, reason, advice) in [
-        ("disk", Some(CheckReason::AheadOfLeader), "to keep those writes"),
-        ("disk", Some(CheckReason::GivenUp), "add it to the recovered cluster"),
-        ("disk", Some(CheckReason::CopyOfRunningMember), "keep one copy"),
-        ("disk", Some(CheckReason::DirectoryMoved), "put the original back"),
-        ("disk", Some(CheckReason::TooManyOpenFiles), "ulimit"),
-        ("disk", None, "repair the file system"),
-        ("rounds-held", Some(CheckReason::FilesUnreadable), "its files are kept"),
-        ("rounds-held", None, "it fetches them"),
+        ("disk", CheckReason::AheadOfLeader, "to keep those writes"),
+        ("disk", CheckReason::GivenUp, "add it to the recovered cluster"),
+        ("disk", CheckReason::CopyOfRunningMember, "keep one copy"),
+        ("disk", CheckReason::DirectoryMoved, "put the original back"),
+        ("disk", CheckReason::TooManyOpenFiles, "ulimit"),
+        ("disk", CheckReason::Unspecified, "repair the file system"),
+        ("rounds-held", CheckReason::FilesUnreadable, "its files are kept"),
+        ("rounds-held", CheckReason::Unspecified, "it fetches them"),
     ] {
         let check =
             Check { message: "it has lost synced writes, and cannot read".to_owned(), ..failed_check(name, reason) };
@@ -424,7 +425,7 @@ fn advice_follows_the_reason_of_a_check_and_not_its_message() {
 fn members_that_have_stopped_are_not_to_be_replaced_without_a_majority() {
     let ahead = |member| {
         let mut node = leaderless(member);
-        let check = failed_check("disk", Some(CheckReason::AheadOfLeader));
+        let check = failed_check("disk", CheckReason::AheadOfLeader);
         node.answer.as_mut().expect("it answers").checks.push(check);
         node
     };
@@ -606,7 +607,7 @@ fn errors_come_before_warnings_and_control_characters_are_escaped() {
     let newer = with(2, |answer| "1.1.0".clone_into(&mut answer.version));
     let found = findings_of(&[node(1), newer, silent(3)]);
     assert_eq!(found.iter().map(|finding| finding.severity).collect::<Vec<_>>(), [Severity::Error, Severity::Warning]);
-    let check = Check { message: "no\u{1b}[2Jspace".to_owned(), ..failed_check("disk", None) };
+    let check = Check { message: "no\u{1b}[2Jspace".to_owned(), ..failed_check("disk", CheckReason::Unspecified) };
     let hostile = with(2, |answer| answer.checks.push(check));
     let paragraph = only(findings_of(&[node(1), hostile, node(3)])).paragraph();
     assert!(paragraph.contains("member/2: disk: no\\u{1b}[2Jspace\n"), "{paragraph}");

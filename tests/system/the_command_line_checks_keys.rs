@@ -141,9 +141,9 @@ async fn the_flags_that_published_a_table_also_check_it() -> Result<()> {
     let publish = [&["series", "publish"][..], &flags, &["--keys", "text", "--sign-with", &key_file]].concat();
     control.run_with_input(&publish, TABLE).await?.succeeded()?;
     for (command, code) in [("check", 8), ("get", 0)] {
-        let read = [&["series", command][..], &flags, &["--public-key", key.trim_end()]].concat();
+        let read = [&["series", command][..], &flags, &["--public-key", key.trim_end(), "-o", "json"]].concat();
         let outcome = control.run_with_input(&read, TABLE).await?;
-        ensure!(outcome.code == code && outcome.stdout.lines().count() == 2, "{outcome:?}");
+        ensure!(outcome.code == code && outcome.stdout.matches("\"key\"").count() == 2, "{outcome:?}");
     }
     cluster.passed();
     Ok(())

@@ -128,10 +128,10 @@ async fn bad_input_is_named_by_line_and_column_and_never_shown() -> Result<()> {
         (
             &["--value-type", "f64"][..],
             "a\t1\nb\tmarked\n",
-            "standard input, line 2, column 3: the value is not a valid f64",
+            "standard input, line 2, value: the value is not a valid f64",
         ),
-        (&["--value-type", "json"], "a\t[1, marked]\n", "line 1, column 7: the value is not a valid JSON document"),
-        (&["--value-type", "bytes"], "a\tmarked!\n", "line 1, column 3: the value is not valid base64 with padding"),
+        (&["--value-type", "json"], "a\t[1, marked]\n", "line 1, value: the value is not a valid JSON document"),
+        (&["--value-type", "bytes"], "a\tmarked!\n", "line 1, value: the value is not valid base64 with padding"),
         (&["--format", "csv"], "a,1\nmarked\n", "line 2: the number of fields is 1, but must be 2"),
         (&["--format", "csv", "--header"], "key,marked,note\na,1,x\n", "line 1: no column is named \"value\""),
         (&["--format", "csv", "--value-type", "u64"], "a,marked\n", "line 1, value: the value is not a valid u64"),

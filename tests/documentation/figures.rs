@@ -13,7 +13,7 @@ type Lookup = (u32, &'static [&'static str]);
 /// It sends the same requests as a library's `get`.
 const GET: Lookup = (1, &["--lookups=1"]);
 
-/// The cells of the rows in a generated table, without its titles.
+/// The cells of the rows in a generated table, without its header.
 fn rows(page: &str, table: &str) -> Result<Vec<Vec<String>>> {
     let text = Page::named(page)?.text;
     let (_, table) = text.split_once(&format!("<!-- generated: {table} -->\n")).context("the table is missing")?;

@@ -24,7 +24,7 @@ async fn run_the_workers(terminal: &Terminal) -> Result<()> {
     let mut vertices = BTreeSet::new();
     for worker in 0..4 {
         let results = terminal.read(&format!("cores-{worker}.tsv"))?;
-        // A comment and the titles come first.
+        // A comment and the header come first.
         for row in results.lines().skip(2) {
             let (vertex, core_number) = row.split_once('\t').with_context(|| format!("{row:?} is not a result"))?;
             core_number.parse::<u32>()?;

@@ -175,7 +175,7 @@ async fn tables_have_their_columns_and_json_names_are_camel_case() -> Result<()>
     Ok(())
 }
 
-/// Titles of a table.
+/// The header of a table.
 fn columns(outcome: &Outcome) -> Vec<&str> {
     outcome.stdout.lines().next().unwrap_or_default().split_whitespace().collect()
 }

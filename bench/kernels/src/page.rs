@@ -93,7 +93,7 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
     let part = |part: &str| figures.rows().iter().filter(|row| row.part == part).collect::<Vec<_>>();
     let alone = |name| (name, tables::figures(&part(name)));
     let beside_peers = |name| (name, tables::beside_peers(&part(name)));
-    let by_size = |name, titles| (name, tables::sizing(&part(SIZING), titles));
+    let by_size = |name, header| (name, tables::sizing(&part(SIZING), header));
     let reworded = |&(name, work, wording): &(&str, &str, &str)| {
         let row = part(name)
             .into_iter()

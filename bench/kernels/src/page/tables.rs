@@ -11,13 +11,13 @@ use crate::{
     tuning::{TUNINGS, Tuning, call_kilobytes},
 };
 
-fn table(titles: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
+fn table(header: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
     let line = |cells: &[String]| format!("| {} |\n", cells.join(" | "));
     let rows: String = rows.map(|row| line(&row)).collect();
     if rows.is_empty() {
         return "Not measured yet.\n".to_owned();
     }
-    format!("| {} |\n{}|\n{rows}", titles.join(" | "), "|---".repeat(titles.len()))
+    format!("| {} |\n{}|\n{rows}", header.join(" | "), "|---".repeat(header.len()))
 }
 
 /// A figure with two digits, in a larger unit if that is easier to read; nothing if it was not measured.
@@ -90,15 +90,15 @@ pub(super) fn headlines(rows: &[Row]) -> String {
 }
 
 /// Rows that are named `CASE: MEASURE`, with our figure and the peer's.
-pub(super) fn cases(rows: &[&Row], titles: &[&str]) -> String {
+pub(super) fn cases(rows: &[&Row], header: &[&str]) -> String {
     let cells = |row: &&Row| {
         let (case, measure) = row.name.split_once(": ")?;
         Some(vec![case.to_owned(), measure.to_owned(), ours(row), with_unit(row.peer, &row.unit)])
     };
-    table(titles, rows.iter().filter_map(cells))
+    table(header, rows.iter().filter_map(cells))
 }
 
-// The titles of the tables by the size of a list. All but the first are measures of rows.
+// The headers of the tables by the size of a list. All but the first are measures of rows.
 pub(super) const TRAFFIC: &[&str] = &[
     "keys",
     "parts",
@@ -120,7 +120,7 @@ pub(super) const MACHINES: &[&str] = &[
 ];
 
 /// A line for each size of a list, from rows that are named `N keys: MEASURE`.
-pub(super) fn sizing(rows: &[&Row], titles: &[&str]) -> String {
+pub(super) fn sizing(rows: &[&Row], header: &[&str]) -> String {
     let size = |row: &&Row| row.name.split_once(" keys: ")?.0.replace(',', "").parse::<u64>().ok();
     let mut sizes: Vec<_> = rows.iter().filter_map(size).collect();
     sizes.sort_unstable();
@@ -128,14 +128,14 @@ pub(super) fn sizing(rows: &[&Row], titles: &[&str]) -> String {
     let cells = |keys: u64| {
         let keys = grouped(keys as f64);
         let find = |measure: &str| rows.iter().find(|row| row.name == format!("{keys} keys: {measure}"));
-        let cell = |title: &&str| match *title {
+        let cell = |column: &&str| match *column {
             "keys" => Some(keys.clone()),
             "parts" => find("parts")?.ours.map(grouped),
             measure => find(measure).map(|row| ours(row)),
         };
-        titles.iter().map(cell).map(Option::unwrap_or_default).collect()
+        header.iter().map(cell).map(Option::unwrap_or_default).collect()
     };
-    table(titles, sizes.into_iter().map(cells))
+    table(header, sizes.into_iter().map(cells))
 }
 
 /// Memory and bytes follow from the plan; seconds were measured.
@@ -151,9 +151,9 @@ pub(super) fn capacities(rows: &[&Row]) -> Result<String> {
         cells.extend(sizes.map(|size| with_unit(Some(size), "KB")));
         Ok(cells)
     };
-    let titles =
+    let header =
         ["pairs", "value", "encoding", "decoding", "memory when Ready", "first call", "further call", "download"];
-    Ok(table(&titles, capacity::SIZES.into_iter().map(cells).collect::<Result<Vec<_>>>()?.into_iter()))
+    Ok(table(&header, capacity::SIZES.into_iter().map(cells).collect::<Result<Vec<_>>>()?.into_iter()))
 }
 
 /// A new client's traffic by the round's flags and the number of keys, which follows from the plan.
@@ -167,8 +167,8 @@ pub(super) fn tunings() -> Result<String> {
         Ok(cells)
     };
     let rows = TUNINGS.into_iter().map(cells).collect::<Result<Vec<_>>>()?;
-    let titles = ["flags of `round start`", "1 key", "10 keys", "100 keys", "1,000 keys", "a library's `get`"];
-    Ok(table(&titles, rows.into_iter()))
+    let header = ["flags of `round start`", "1 key", "10 keys", "100 keys", "1,000 keys", "a library's `get`"];
+    Ok(table(&header, rows.into_iter()))
 }
 
 #[cfg(test)]

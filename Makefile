@@ -32,7 +32,7 @@ KERNELS_WORKSPACE := --manifest-path bench/kernels/Cargo.toml --target-dir "$(TA
 SILHOUETTE_PYTHON ?= $(CACHE)/python
 VENV := $(SILHOUETTE_PYTHON)
 # Folders with Python that is not part of the package.
-PYTHON_TOOLS := bench/release bench/system/src deploy/examples/click-model deploy/examples/shortest-paths tests/tools tools/site
+PYTHON_TOOLS := bench/system/src deploy/examples/click-model deploy/examples/shortest-paths tests/tools tools/site
 PYTHON_TESTS := tests/documentation tests/hosting tests/proxies tests/second_reader
 
 # How many system tests run at a time. The default is two per core, if there is enough memory.

@@ -15,27 +15,23 @@ SIZE := 1e8
 
 # A new compiler builds the release again, so that both sides are optimised alike.
 OLD_BUILD = $(CACHE)/optimised/$(RELEASED_COMMIT)-$(word 2,$(shell rustc --version))
-BUILDS = "$(or $(OLD),$(OLD_BUILD))" "$(or $(NEW),$(BIN))"
-COMPARE_CHECKS = PYTHONPATH=tests/tools python3 bench/release/checks.py $(BUILDS) --report "$(REPORT)"
 # Cargo runs a benchmark in its package's folder, so the paths must be absolute.
-COMPARE_CLUSTERS = new=$$(realpath "$(or $(NEW),$(BIN))") && old=$$(realpath "$(or $(OLD),$(OLD_BUILD))") && \
+COMPARE = new=$$(realpath "$(or $(NEW),$(BIN))") && old=$$(realpath "$(or $(OLD),$(OLD_BUILD))") && \
 	SILHOUETTE_BINARIES="$$new" $(CLUSTERS) $(1) "$$old" "$$new"
-COMPARE_ROUNDS = $(call COMPARE_CLUSTERS,last-release)
 
 # This part includes the next two.
 bench-run-release: bench-builds
-	status=0; python3 bench/release/compare.py $(BUILDS) || status=$$?; $(COMPARE_ROUNDS) || status=$$?; \
-		$(COMPARE_CHECKS) && exit $$status
+	status=0; for part in workloads rounds checks; do $(call COMPARE,$$part) || status=$$?; done; exit $$status
 
 bench-run-rounds: bench-builds
-	$(COMPARE_ROUNDS)
+	$(call COMPARE,rounds)
 
 bench-run-checks: SIZE := 1e6
 bench-run-checks: bench-builds
-	$(COMPARE_CHECKS) --keys $(SIZE)
+	$(call COMPARE,checks --keys $(SIZE))
 
 bench-run-defaults: bench-builds
-	$(call COMPARE_CLUSTERS,defaults)
+	$(call COMPARE,defaults)
 
 # The optimised package has a folder of its own, so that it does not replace the one that the tests use.
 OPTIMISED_PYTHON := $(TARGET)/bench/python
@@ -48,10 +44,9 @@ bench-run-interfaces: build bench-python
 	PYTHONPATH="$(OPTIMISED_PYTHON)" $(CLUSTERS) interfaces "$(VENV)/bin/python"
 
 bench-run-steps: build bench-python
-	PYTHONPATH="$(OPTIMISED_PYTHON):tests/tools" "$(VENV)/bin/python" bench/release/steps.py "$(BIN)" --report "$(REPORT)"
+	PYTHONPATH="$(OPTIMISED_PYTHON):$(CURDIR)/tests/tools" $(CLUSTERS) steps "$(VENV)/bin/python"
 
-bench-builds:
-	@tools/setup.sh python3
+bench-builds: setup
 ifndef NEW
 	$(MAKE) build
 endif

@@ -29,7 +29,7 @@ test-documentation: programs test-runner system-test-tools grpcurl ## Run every 
 test-released: programs test-runner released-programs grpcurl ## Test beside the last release (needs the Git history)
 	$(SYSTEM_TEST) --test released
 
-test-scripts: python-environment ## Test the Makefile, the soak's runner, the comparison with the last release, and fetching servers (needs Debian or Ubuntu)
+test-scripts: python-environment ## Test the Makefile, the soak's runner, and fetching servers (needs Debian or Ubuntu)
 	PYTHONPATH="$(CURDIR)/tests/tools" "$(VENV)"/bin/python -m pytest --timeout 600 -p no:cacheprovider $(PYTHON_TOOLS)
 	tests/tools/check-fetch-platform.sh
 

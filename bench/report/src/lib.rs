@@ -11,3 +11,4 @@ pub mod machine;
 pub mod parts;
 pub mod report;
 pub mod rounds;
+pub mod turns;

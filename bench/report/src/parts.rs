@@ -1,6 +1,6 @@
 //! The parts of the report. Each of the [published](PUBLISHED) ones is a table in the manual.
 
-/// The throughput and latency of checks through the agent. `bench/release/checks.py` writes these rows.
+/// The throughput and latency of checks through the agent.
 pub const CHECKS: &str = "checks";
 /// Checks in Chromium. `web/bench` writes these rows.
 pub const BROWSER: &str = "browser";
@@ -66,6 +66,8 @@ pub const PUBLISHED: [&str; 19] = [
 pub const DETAILS: &str = "details";
 /// Large lists under a cluster's default limits. The manual shows the rows that have a target.
 pub const DEFAULT_LIMITS: &str = "default-limits";
+/// Python's `Steps`.
+pub const STEPS: &str = "steps";
 /// Core numbers with a party for each vertex.
 pub const PARTIES: &str = "parties";
 /// The results of `make bench PARTS=load`.

@@ -4,7 +4,7 @@
 //! memory, failover, and processor time beside the last release. All other times depend on the machine, so they are **targets**,
 //! whose misses the output and the manual name.
 //!
-//! `bench/release/report.py` and `web/bench/report.ts` write rows of the same form.
+//! `web/bench/report.ts` writes rows of the same form.
 
 use std::{fmt, fs, path::PathBuf};
 

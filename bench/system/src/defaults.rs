@@ -21,8 +21,8 @@ use silhouette_report::{
 use tokio::time::timeout;
 
 use crate::{
-    last_release::{cluster_of, release_of},
-    rounds::{Options, ReadyRound, VALUE_BYTES, Workers, configuration, median, median_of, parts},
+    last_release::{Builds, cluster_of, row_of_pairs},
+    rounds::{Options, ReadyRound, VALUE_BYTES, Workers, configuration, median_of, parts},
     usage::ThreadTimes,
 };
 
@@ -68,9 +68,8 @@ enum Lookup {
     Keys(u64),
 }
 
-/// Compares the programs in two folders.
-pub(crate) async fn measure(report: &mut Report, old: &Path, new: &Path) -> Result<()> {
-    let release = format!("Silhouette {}", release_of(&old.join("silhouette-server"))?);
+pub(crate) async fn measure(report: &mut Report, builds: &Builds) -> Result<()> {
+    let (release, [old, new]) = (builds.release()?, builds.folders());
     measure_lookups(report, [old, new], &release).await?;
     measure_rounds(report, [old, new], &release).await?;
 
@@ -173,12 +172,7 @@ async fn measure_rounds(report: &mut Report, [old, new]: [&Path; 2], release: &s
         large.push(milliseconds);
         clusters.into_iter().for_each(Cluster::passed);
     }
-    let row = |name, pairs: &[[f64; 2]]| {
-        let of_pairs = |figure: fn([f64; 2]) -> f64| pairs.iter().copied().map(figure).collect();
-        Row::median_of(DEFAULTS, name, "ms", of_pairs(|[_, new]| new))
-            .beside(release, median(of_pairs(|[old, _]| old)))
-            .with_ratio(median(of_pairs(|[old, new]| new / old)))
-    };
+    let row = |name, pairs| row_of_pairs(DEFAULTS, name, "ms", release, pairs);
     report.add(row("the nodes' processor time for a round of 1,000 pairs", &small).ratio_guard(Bound::AtMost(1.05)))?;
     report.add(row("a million pairs, from the last publication to Ready", &large).ratio_target(MAX_RATIO))
 }
@@ -226,7 +220,7 @@ async fn measure_burst(report: &mut Report, programs: &Path) -> Result<()> {
 /// Nodes with the memory budget of a default pod.
 async fn default_pods(programs: &Path, nodes: usize) -> Result<Cluster> {
     let configuration = configuration().number("memory.budget_bytes", POD_BUDGET_BYTES);
-    cluster_of(&programs.join("silhouette-server"), nodes, configuration).await
+    cluster_of(programs, nodes, configuration).await
 }
 
 /// Returns once the nodes have erased the round's pairs, and so have no more work to do.

@@ -1,5 +1,6 @@
 //! `silhouette-bench-system`: measures clusters of real nodes on loopback, beside etcd. `make bench` runs it.
 
+mod agent_connection;
 mod busy_cluster;
 mod check_costs;
 mod cores;
@@ -26,6 +27,7 @@ mod recovery;
 mod rounds;
 mod signed_list;
 mod sizes;
+mod steps;
 mod syncs;
 mod turns;
 mod usage;
@@ -38,6 +40,8 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use clap::{Parser, Subcommand};
 use silhouette_report::report::Report;
+
+use crate::last_release::{Builds, checks, small_rounds, workloads};
 
 const MEDIUM_KEYS: &str = "1e7";
 const LARGE_KEYS: &str = "1e8";
@@ -88,19 +92,24 @@ enum Benchmark {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
     },
+    /// The processor time of typical work, beside an earlier release.
+    Workloads(Builds),
     /// Small rounds, alone and 32 at once, beside an earlier release.
-    LastRelease {
-        /// The folder with the release's optimised programs.
-        old: PathBuf,
-        /// The folder with the programs to judge.
-        new: PathBuf,
+    Rounds(Builds),
+    /// Checks through the agent, beside an earlier release.
+    Checks {
+        #[command(flatten)]
+        builds: Builds,
+        /// The size of the list.
+        #[arg(long, default_value = "1e6", value_parser = parse_keys)]
+        keys: u64,
     },
     /// Rounds without flags, beside an earlier release: lookups, processor time, open rounds and a burst.
-    Defaults {
-        /// The folder with the release's optimised programs.
-        old: PathBuf,
-        /// The folder with the programs to judge.
-        new: PathBuf,
+    Defaults(Builds),
+    /// Python's `Steps`.
+    Steps {
+        /// An interpreter with the optimised package.
+        python: PathBuf,
     },
     /// The command line and Python beside the Rust library.
     Interfaces {
@@ -208,8 +217,11 @@ impl Benchmark {
         match self {
             Self::Publish { etcd } => publishing::measure(report, etcd).await,
             Self::BusyCluster { etcd } => busy_cluster::measure(report, etcd).await,
-            Self::LastRelease { old, new } => last_release::measure(report, old, new).await,
-            Self::Defaults { old, new } => defaults::measure(report, old, new).await,
+            Self::Workloads(builds) => workloads::measure(report, builds).await,
+            Self::Rounds(builds) => small_rounds::measure(report, builds).await,
+            Self::Checks { builds, keys } => checks::measure(report, builds, *keys).await,
+            Self::Defaults(builds) => defaults::measure(report, builds).await,
+            Self::Steps { python } => steps::measure(report, python).await,
             Self::Interfaces { python } => interfaces::measure(report, python).await,
             Self::Step { etcd } => iteration::measure(report, etcd).await,
             Self::Cores => cores::measure(report, graph).await,

@@ -146,6 +146,16 @@ pub(crate) fn hash(number: u64) -> [u8; 40] {
     digits
 }
 
+/// The [`hash`] of a number, as text.
+pub(crate) fn key(number: u64) -> String {
+    String::from_utf8_lossy(&hash(number)).into_owned()
+}
+
+/// A number that is among the listed ones half of the time.
+pub(crate) fn random_number(listed: &Range<u64>) -> u64 {
+    fastrand::u64(listed.start..2 * listed.end - listed.start)
+}
+
 async fn feed(mut input: ChildStdin, numbers: Range<u64>, write_line: fn(u64, &mut Vec<u8>)) -> Result<()> {
     /// The size of a pipe's buffer.
     const PIECE_BYTES: usize = 64 << 10;

@@ -5,12 +5,13 @@ use std::{
     fs,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    process::Command,
-    time::Instant,
+    process::{self, Command},
+    time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_harness::cluster::Cluster;
+use silhouette_harness::{cluster::Cluster, waiting::within};
+use tokio::time::sleep;
 
 /// Clock ticks of Linux in a second, as processes see them.
 const TICKS: f64 = 100.0;
@@ -53,11 +54,39 @@ impl Usage {
 
 /// The processor time that a process has used.
 pub(crate) fn cpu_seconds(id: u32) -> Result<f64> {
-    let status = fs::read_to_string(format!("/proc/{id}/stat")).context("a process has ended")?;
-    // The name, in parentheses, may hold blanks; times are the 14th and 15th field.
-    let (_, fields) = status.rsplit_once(')').context("a process has a name")?;
-    let ticks = fields.split_whitespace().skip(11).take(2).map(str::parse::<f64>);
+    seconds_in_status(id, 11)
+}
+
+/// The processor time of this process's children that have ended.
+pub(crate) fn children_cpu_seconds() -> Result<f64> {
+    seconds_in_status(process::id(), 13)
+}
+
+/// The times in user and kernel mode, which follow each other in a process's status from this field on.
+fn seconds_in_status(id: u32, field: usize) -> Result<f64> {
+    let status = status_after_name(format!("/proc/{id}/stat")).context("a process has ended")?;
+    let ticks = status.split_whitespace().skip(field).take(2).map(str::parse::<f64>);
     Ok(ticks.sum::<Result<f64, _>>()? / TICKS)
+}
+
+/// The name, in parentheses, may hold blanks. The first field after it is the state.
+fn status_after_name(path: impl AsRef<Path>) -> Option<String> {
+    Some(fs::read_to_string(path).ok()?.rsplit_once(") ")?.1.to_owned())
+}
+
+/// Waits for the work that follows an answer, such as a follower's encoding.
+pub(crate) async fn wait_until_idle(cluster: &mut Cluster) -> Result<()> {
+    const WINDOW: Duration = Duration::from_millis(100);
+    /// What idle nodes may use together in that time.
+    const IDLE_MILLISECONDS: f64 = 10.0;
+    within(Duration::from_mins(5), "the nodes are idle", async || {
+        let before = ThreadTimes::of(cluster)?;
+        sleep(WINDOW).await;
+        let after = ThreadTimes::of(cluster)?;
+        ensure!(after.milliseconds_since(&before) < IDLE_MILLISECONDS && !after.has_busy_thread(), "they are busy");
+        Ok(())
+    })
+    .await
 }
 
 /// The nanoseconds that each thread of a cluster's nodes has run. Unlike ticks, they can time a single lookup, but they leave out
@@ -76,6 +105,12 @@ impl ThreadTimes {
         }
         ensure!(!times.is_empty(), "this kernel does not show how long threads have run");
         Ok(Self(times))
+    }
+
+    /// Whether a thread runs, or waits for a core or the disk.
+    fn has_busy_thread(&self) -> bool {
+        let mut statuses = self.0.keys().filter_map(|path| status_after_name(path.with_file_name("stat")));
+        statuses.any(|status| status.starts_with(['R', 'D']))
     }
 
     pub(crate) fn milliseconds_since(&self, earlier: &Self) -> f64 {

@@ -1,6 +1,6 @@
 //! `silhouettectl agent`, run and asked as a user's program does it.
 
-use std::{fmt, fs, net::SocketAddr, process::Command};
+use std::{fmt, fs, net::SocketAddr, path::Path, process::Command};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
@@ -55,8 +55,13 @@ pub struct Failed {
 impl Agent {
     /// Runs `silhouettectl agent` with these arguments on a free port. Returns once it listens, whether or not it is ready.
     pub async fn start(endpoints: &[String], arguments: &[&str]) -> Result<Self> {
+        Self::start_program(&binary("silhouettectl")?, endpoints, arguments).await
+    }
+
+    /// Like [`start`](Self::start), with another build of `silhouettectl`.
+    pub async fn start_program(program: &Path, endpoints: &[String], arguments: &[&str]) -> Result<Self> {
         let log = NamedTempFile::with_prefix("silhouette-agent-").context("cannot create the agent's log")?;
-        let mut command = Command::new(binary("silhouettectl")?);
+        let mut command = Command::new(program);
         command.args(["agent", "--listen", "127.0.0.1:0", "--endpoints", &endpoints.join(",")]).args(arguments);
         let mut process = Process::spawn(command.stderr(log.reopen()?))?;
         let started = eventually("the agent listens", async || {

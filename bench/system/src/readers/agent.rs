@@ -1,9 +1,8 @@
 //! What the agent costs: its processor time beside the Rust client's, and its memory while lists come and go.
 
-use std::{net::SocketAddr, ops::Range, process, time::Duration};
+use std::{ops::Range, process, time::Duration};
 
-use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use anyhow::{Result, ensure};
 use silhouette_client::{Mode, Series};
 use silhouette_harness::{
     agent::{Agent, Verdict},
@@ -13,19 +12,14 @@ use silhouette_report::{
     parts::AGENT,
     report::{Bound, Report, Row},
 };
-use tokio::{
-    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
-    net::TcpStream,
-    runtime,
-    task::spawn_blocking,
-    time::sleep,
-};
+use tokio::{runtime, task::spawn_blocking, time::sleep};
 
-use super::checks::{LISTED, check, random_number};
+use super::checks::{LISTED, check};
 use crate::{
+    agent_connection::AgentConnection,
     public_list::PublicList,
     rounds::medians_in_turns,
-    signed_list::{SERIES, hash},
+    signed_list::{SERIES, key},
     usage::cpu_seconds,
 };
 
@@ -52,15 +46,8 @@ pub(super) async fn measure_processor_time(report: &mut Report, list: &PublicLis
 }
 
 async fn turn_of_agent(agent: &Agent) -> Result<f64> {
-    let mut connection = Connection::to(agent.address()).await?;
-    milliseconds_per_key(agent.id(), async || {
-        let number = random_number(&LISTED);
-        let expected = if LISTED.contains(&number) { "listed" } else { "unlisted" };
-        let answer = connection.check(&key(number)).await?;
-        ensure!(answer["results"][0]["verdict"] == expected, "the hash of {number} got the answer {answer}");
-        Ok(())
-    })
-    .await
+    let mut connection = AgentConnection::to(agent).await?;
+    milliseconds_per_key(agent.id(), async || connection.check_random_key(&LISTED).await).await
 }
 
 /// The client is at its best on a runtime with one thread, where its tasks wake no other threads. This process does nothing
@@ -84,42 +71,6 @@ async fn milliseconds_per_key(process: u32, mut check_key: impl AsyncFnMut() -> 
         check_key().await?;
     }
     Ok((cpu_seconds(process)? - before) / f64::from(KEYS_PER_TURN) * 1e3)
-}
-
-pub(super) fn key(number: u64) -> String {
-    String::from_utf8_lossy(&hash(number)).into_owned()
-}
-
-/// One HTTP connection to the agent, which stays open.
-struct Connection {
-    address: SocketAddr,
-    stream: BufReader<TcpStream>,
-}
-
-impl Connection {
-    async fn to(address: SocketAddr) -> Result<Self> {
-        Ok(Self { address, stream: BufReader::new(TcpStream::connect(address).await?) })
-    }
-
-    /// Returns the agent's answer, which may be an error.
-    async fn check(&mut self, key: &str) -> Result<Value> {
-        let body = json!({ "keys": [key] }).to_string();
-        let request = format!(
-            "POST /v1/lists/{SERIES}/check HTTP/1.1\r\nHost: {}\r\n\
-             Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-            self.address,
-            body.len()
-        );
-        self.stream.write_all(request.as_bytes()).await?;
-        let mut head = String::new();
-        while !head.ends_with("\r\n\r\n") {
-            ensure!(self.stream.read_line(&mut head).await? > 0, "the agent has closed the connection");
-        }
-        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-        let mut answer = vec![0; length.context("the agent's answer has no length")?.parse()?];
-        self.stream.read_exact(&mut answer).await?;
-        Ok(serde_json::from_slice(&answer)?)
-    }
 }
 
 /// One agent queries a series and another keeps a copy of it. Both answer from each list before it is replaced.

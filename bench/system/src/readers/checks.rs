@@ -5,15 +5,10 @@ use std::ops::Range;
 use anyhow::{Result, bail, ensure};
 use silhouette_client::{CheckedKeys, Series, lists::Verdict};
 
-use crate::signed_list::hash;
+use crate::signed_list::{hash, random_number};
 
 /// The numbers whose hashes are in the list that most measurements share.
 pub(super) const LISTED: Range<u64> = 0..1_000_000;
-
-/// A number that is among the listed ones half of the time.
-pub(super) fn random_number(listed: &Range<u64>) -> u64 {
-    fastrand::u64(listed.start..2 * listed.end - listed.start)
-}
 
 /// Checks this many random hashes in one call. A wrong verdict is an error. So is one that is marked as possibly old, since
 /// some server always answers in these measurements.

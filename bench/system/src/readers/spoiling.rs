@@ -16,11 +16,11 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::{
-    agent::key,
-    checks::{LISTED, random_number},
+use super::checks::LISTED;
+use crate::{
+    public_list::PublicList,
+    signed_list::{SERIES, key, random_number},
 };
-use crate::{public_list::PublicList, signed_list::SERIES};
 
 const CHECKS: u32 = 300;
 

@@ -107,6 +107,8 @@ def test_rows_are_neither_published_nor_read_as_single_values(client: Client) ->
     for round, value in product(names, [3.0, 3, "8 digits"]):
         with pytest.raises(ValueError, match="use publish_array"):
             client.publish(round, "w0", {"a": value})
+    with pytest.raises(TypeError, match="publish_array takes rows"):
+        client.publish(started, "w0", {"a": np.array([1, 2], np.float32)})
     client.publish_array(started, "w0", ["a"], [[1, 2]])
     client.wait(started)
     for round in names:
@@ -133,9 +135,31 @@ def test_a_round_that_release_0_10_has_started_takes_rows_only_from_those_who_st
     with pytest.raises(ValueError, match="the result of start_round"):
         client.publish_array("rows/earlier", "w0", ["a"], integers)
     round = client.start_round("rows/earlier", RoundSpec(workers=1, value_type=FLOATS))
+    with pytest.raises(RefusedError, match="row_type"):
+        client.start_round("rows/earlier", RoundSpec(workers=1, value_type=np.dtype((np.int32, 2))))
     client.publish_array(round, "w0", ["a"], integers)
-    assert client.get_array(client.wait(round), ["a"]).tolist() == [[3, 4]]
-    assert client.get_array("rows/earlier", ["a"], FLOATS).tolist() == [[3, 4]]
+    client.wait(round)
+    assert client.get_array("rows/earlier", ["a"]).tolist() == [[3, 4]]
+
+
+def test_a_numpy_integer_beside_a_float_is_not_rounded(client: Client) -> None:
+    round = client.start_round("rows/mixed", RoundSpec(workers=1, value_type=np.dtype((np.float64, 2))))
+    with pytest.raises(ValueError, match="would change them"):
+        client.publish_array(round, "w0", ["a"], [[np.int64(2**53 + 1), 0.5]])
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"value_type": FLOATS, "fixed_value_bytes": 16},
+        {"value_type": int, "max_value_bytes": 4},
+        {"expected_lookups": 0},
+        {"max_key_bytes": 0},
+    ],
+)
+def test_a_spec_refuses_an_option_that_it_would_drop(options: dict[str, Any]) -> None:
+    with pytest.raises(ValueError, match=list(options)[-1]):
+        RoundSpec(workers=1, **options)
 
 
 @pytest.mark.skipif(np.dtype(np.longdouble).itemsize == 8, reason="long double is float64 here")

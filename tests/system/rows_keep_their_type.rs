@@ -30,6 +30,14 @@ async fn a_start_with_other_rows_of_the_same_length_is_refused() -> Result<()> {
     assert_eq!((joined.uid, joined.spec.row_type, joined.workers_published), (uid, floats.row_type, 0));
     let earlier = client.start_round("earlier", &bytes).await?.uid;
     assert_eq!(client.start_round("earlier", &floats).await?.uid, earlier);
+    cluster.restart_all().await?;
+    let refusal = client.start_round("earlier", &of_rows(2, "i32x2")?).await.err().context("it has joined")?;
+    assert_eq!(refusal.reason(), "ROUND_SPEC_DIFFERS");
+    for worker in ["w0", "w1"] {
+        client.publish(earlier, worker, [(worker, [0; 8])]).await?;
+    }
+    client.wait(earlier).await?;
+    assert_eq!(client.shape(earlier).await?.row_type(), floats.row_type);
     cluster.passed();
     Ok(())
 }

@@ -10,7 +10,7 @@ use crate::value_type::json_string;
 pub(crate) enum RowError {
     #[error("the value is not a JSON array with the shape of {0}")]
     Shape(RowType),
-    #[error("an element of the row cannot be stored exactly as {}", .0.name())]
+    #[error("an element of the row is not a number that {} holds exactly; round it, or use a wider type", .0.name())]
     Element(ElementType),
 }
 

@@ -276,7 +276,8 @@ pub(crate) fn plain(object: Bound<'_, PyAny>) -> PyResult<Bound<'_, PyAny>> {
         || object.is_instance_of::<PyInt>()
         || object.is_instance_of::<PyFloat>()
         || object.is_instance_of::<PyBytes>();
-    if is_plain || !object.hasattr(intern!(py, "dtype"))? {
+    let is_array = || object.getattr(intern!(py, "size")).and_then(|size| size.ne(1)).unwrap_or(false);
+    if is_plain || !object.hasattr(intern!(py, "dtype"))? || is_array() {
         Ok(object)
     } else {
         object.call_method0(intern!(py, "item"))

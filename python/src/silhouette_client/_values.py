@@ -138,6 +138,8 @@ def _numbers(values: npt.ArrayLike) -> tuple[Array, np.dtype[Any]]:
         return numbers, numbers.dtype
     # To find a common type, numpy may have rounded large integers, or turned NA into NaN.
     objects = np.asarray(values.astype(object) if hasattr(values, "astype") else values, object)
+    # numpy's integers would be compared with floats after rounding, and Python's are not.
+    objects = np.vectorize(lambda each: each.item() if isinstance(each, np.generic) else each, [object])(objects)
     is_na = np.reshape([type(each).__name__ == "NAType" for each in objects.flat], objects.shape)
     given = objects[~is_na].tolist()
     if all(isinstance(each, Integral) for each in given):

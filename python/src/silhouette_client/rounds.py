@@ -99,9 +99,16 @@ class RoundSpec:
             kind = stored_type(self.value_type)
             object.__setattr__(self, "value_type", kind)
             if isinstance(kind, np.dtype):
+                if self.fixed_value_bytes not in (None, kind.itemsize):
+                    raise ValueError(f"each row has {kind.itemsize} bytes; leave fixed_value_bytes out")
                 object.__setattr__(self, "fixed_value_bytes", kind.itemsize)
             elif kind in DTYPES and self.fixed_value_bytes is None:
                 object.__setattr__(self, "fixed_value_bytes", NUMBER_BYTES)
+        if self.max_value_bytes is not None and self.max_value_bytes < (self.fixed_value_bytes or 0):
+            raise ValueError(f"each value has {self.fixed_value_bytes} bytes, which is more than max_value_bytes")
+        for name in ("expected_lookups", "max_key_bytes"):
+            if getattr(self, name) == 0:
+                raise ValueError(f"{name} is at least 1; for the default, leave it out")
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
@@ -203,7 +210,7 @@ def row_type(source: Round | RoundSpec | str) -> np.dtype[Any] | None:
 def with_row_type(round: Round, source: Round | RoundSpec | str) -> Round:
     """Returns what the nodes have said about a round, with the type of its rows from `source`.
 
-    A round that a worker of release 0.10 has started records only their length.
+    A round that only workers of release 0.10 have started while it was open records only their length.
     """
     row = row_type(source)
     return round if row is None else replace(round, spec=replace(round.spec, value_type=row))

@@ -13,7 +13,8 @@ use publish::Decision;
 
 use super::{
     ApplyResult, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers, FieldViolation,
-    Limits, Phase, Publication, Rejection, Reply, Round, RoundRecord, RoundSecret, RoundSpec, Sealing, Seeds, State,
+    Limits, Phase, PhaseName, Publication, Rejection, Reply, Round, RoundRecord, RoundSecret, RoundSpec, Sealing,
+    Seeds, State,
     admission::{plain_bytes, reservation},
     encoding_plan::EncodingPlanError,
     index::KeyIndex,
@@ -231,6 +232,12 @@ impl State {
 }
 
 impl Round {
+    /// Whether a further start is the first to state the type of an open round's rows. Workers of 0.10 state only their length, and
+    /// if the round recorded no type, two later workers could publish different ones.
+    pub fn adopts_row_type_of(&self, requested: &RoundSpec) -> bool {
+        self.phase().name() == PhaseName::Open && self.spec().row_type.is_none() && requested.row_type.is_some()
+    }
+
     /// Updates the memory that the round reserves in its current phase, in a cluster founded with these limits.
     pub(super) fn reserve(&mut self, founding: &Limits) {
         self.reserved = self.reservation(self.record.limits.as_deref().unwrap_or(founding));
@@ -247,7 +254,12 @@ impl State {
     ) -> Result<Reply, Rejection> {
         if let Some(round) = self.round_by_id(&id) {
             round.spec().check_repeated_start(&id, &spec)?;
-            return Ok(Reply::Round { uid: round.uid() });
+            let uid = round.uid();
+            if round.adopts_row_type_of(&spec) {
+                self.live_round_mut(uid)?.record.spec.row_type = spec.row_type;
+                self.save(uid, changes);
+            }
+            return Ok(Reply::Round { uid });
         }
         if self.has_round(uid) {
             return Err(Rejection::RoundIdRetired { id });

@@ -119,8 +119,9 @@ impl Publish {
         if let Some(rows) = rows {
             let converted = publication.pairs.convert_values(|json| row::parse(rows, json));
             publication.pairs = converted.map_err(|(index, error)| {
-                let place = publication.place(index);
-                Failure::Usage(format!("{place}: {error}; for the bytes of rows in base64, give --value-type bytes"))
+                let is_shape = matches!(error, row::RowError::Shape(_));
+                let advice = if is_shape { "; for the bytes of rows in base64, give --value-type bytes" } else { "" };
+                Failure::Usage(format!("{}: {error}{advice}", publication.place(index)))
             })?;
         }
         self.format.check_complete(&self.from, &publication)?;

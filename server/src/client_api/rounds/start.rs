@@ -51,6 +51,7 @@ pub(super) enum Confirmation {
 enum Decision {
     /// The round was started with the same spec.
     Exists(RoundUid),
+    /// The round is new, or has yet to record the type of its rows.
     Start(StartRequest),
 }
 
@@ -179,8 +180,8 @@ impl Starts {
         caller: &Caller,
         request: &v1::StartRoundRequest,
     ) -> Result<Decision, ApiError> {
-        // A start that is repeated after the limits have changed still means the same round. It is not logged, so it keeps its
-        // mark at any cluster version.
+        // A start that is repeated after the limits have changed still means the same round. It is not logged before the raise, so it
+        // keeps its mark at any cluster version.
         let existing =
             request.round_id.parse().ok().filter(|id| caller.may_see(id)).and_then(|id| state.round_by_id(&id));
         let repeated = existing.and_then(|round| StartRequest::read(request, state.limits_of(round)).ok());
@@ -188,7 +189,12 @@ impl Starts {
         caller.check_round_id(&id)?;
         if let Some(round) = existing {
             round.spec().check_repeated_start(&id, &spec)?;
-            return Ok(Decision::Exists(round.uid()));
+            let is_logged = state.marks_rounds() && round.adopts_row_type_of(&spec);
+            return Ok(if is_logged {
+                Decision::Start(StartRequest { id, spec })
+            } else {
+                Decision::Exists(round.uid())
+            });
         }
         let check = |spec: &RoundSpec| {
             // Nothing is reserved for further parts, so the log does not need them.

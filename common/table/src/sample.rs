@@ -159,13 +159,15 @@ impl<'a> Sample<'a> {
         Rows { sample: self, splitter: self.splitter(), rest: self.text, line: 1, row: Row::default() }
     }
 
-    /// Whether this is a table, and not text with an occasional separator.
-    pub(crate) fn is_divided(&self) -> bool {
-        let is_divided = |row: &Row<'_>| {
+    /// Whether this is a table, and not text with an occasional separator. In a CSV file, half of the rows show that if the first does.
+    pub(crate) fn is_divided(&self, is_csv: bool) -> bool {
+        let is_divided = |row: &&Row<'_>| {
             row.fields.len() > 1
                 && (self.separator.is_blank() || outside_quotes(row).contains(self.separator.character()))
         };
-        self.width > 1 && self.most(is_divided)
+        let wins_tie = is_csv && self.first_rows.first().as_ref().is_some_and(is_divided);
+        self.width > 1
+            && self.first_rows.iter().filter(is_divided).count() * 2 + usize::from(wins_tie) > self.first_rows.len()
     }
 
     /// How many of the first rows have the usual number of fields.

@@ -38,7 +38,7 @@ pub(crate) fn choose<'a>(text: &'a str, layout: Layout<'_>, content: &dyn Conten
 
     let marks = if keys == Keys::Hashes { &b"\t;,|:"[..] } else { b"\t;,|" };
     let mut candidates: Vec<_> = marks.iter().map(|mark| with(Separator::Mark(*mark))).collect();
-    candidates.retain(|sample| sample.is_divided() && (keys == Keys::Text || !are_tabs_blanks(sample)));
+    candidates.retain(|sample| sample.is_divided(layout.is_csv()) && (keys == Keys::Text || !are_tabs_blanks(sample)));
     let words = with(if matches!(keys, Keys::Text | Keys::Names) { Separator::Blanks } else { Separator::LogBlanks });
     let are_spaces_unclear = keys == Keys::Text && are_spaces_unclear(&words, layout);
     candidates.extend(Some(words).filter(|words| may_have_blanks(words, layout, keys)));
@@ -122,11 +122,11 @@ fn is_rival(best: (Rank, &Sample<'_>), other: (Rank, &Sample<'_>), layout: Layou
 /// Whether blanks may separate the columns. Text often has spaces, so there it takes a selected column, numbers or quotes to show it.
 fn may_have_blanks(words: &Sample<'_>, layout: Layout<'_>, keys: Keys) -> bool {
     if keys != Keys::Text {
-        return keys == Keys::Names || words.is_divided();
+        return keys == Keys::Names || words.is_divided(false);
     }
     // A single word above the others is the name of their one column, unless they begin with R's row names.
     let has_row_name = |row: &Row<'_>| row.fields.len() > 1 && row.is_quoted(0) && row.misquoted.is_empty();
-    if !words.is_divided() || words.first_rows[0].fields.len() == 1 && !words.most(has_row_name) {
+    if !words.is_divided(false) || words.first_rows[0].fields.len() == 1 && !words.most(has_row_name) {
         return false;
     }
     let is_selected = layout.numbered_columns().any(|column| column > 0)

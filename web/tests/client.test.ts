@@ -134,7 +134,7 @@ test("a node that lags does not take a client back, but a rollback does", async 
 });
 
 test("after one wrong description, the next lookup is right", async () => {
-  await node.publish("truth", ["key\tvalue"]);
+  await node.publish("truth", ["key\tvalue"], "--no-header");
   await node.publish("decoy", ["other\tvalue"]);
   let decoy = "";
   const record = (body: Buffer): Buffer => {
@@ -155,7 +155,7 @@ test("after one wrong description, the next lookup is right", async () => {
 });
 
 test("a list that is marked twice is read all the same, and `get` warns of it once", async (context) => {
-  await node.publish("marked", ["key\tvalue"]);
+  await node.publish("marked", ["key\tvalue"], "--no-header");
   const warn = context.mock.method(console, "warn", () => {});
   let marks = 1;
   const mark = (body: Buffer): Buffer => {
@@ -184,7 +184,7 @@ test("a lookup whose list is deleted under it reads the next list", async () => 
 });
 
 test("a damaged response is refused, and is not remembered", async () => {
-  await node.publish("damaged", ["key\tvalue"]);
+  await node.publish("damaged", ["key\tvalue"], "--no-header");
   for (const [method, damage, message] of [
     ["GetShape", flip((body) => body.indexOf("damaged/1")), /does not belong to series damaged/],
     ["GetHint", flip(() => 100), /the hint is invalid: its digest differs/],
@@ -201,7 +201,7 @@ test("a damaged response is refused, and is not remembered", async () => {
 });
 
 test("a query that a busy node refuses is sent again, with the same bytes", async () => {
-  await node.publish("busy", ["key\tvalue"]);
+  await node.publish("busy", ["key\tvalue"], "--no-header");
   const queries: unknown[] = [];
   const busy = { headers: { "content-type": "application/grpc-web+proto", "grpc-status": "8" } };
   const refuseOnce: typeof fetch = async (url, options) =>

@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result};
 use prost::Message as _;
 use silhouette_client::{
     Client, Series,
-    lists::{KeyKind, ListBuilder, PublicKey, SigningKey},
+    lists::{KeyKind, List, ListBuilder, PublicKey, SigningKey},
 };
 use silhouette_harness::{cluster::Cluster, control::Outcome, waiting::within, wire::Wire};
 use silhouette_lookup::Description;
@@ -76,13 +76,18 @@ impl Publisher {
     /// Signs and publishes the [hashes](hash) of these numbers in any series, with the default fingerprints. It uses the library,
     /// and measures nothing. Returns the list's number.
     pub(crate) async fn publish_in(&self, series: &str, numbers: Range<u64>) -> Result<u64> {
-        let mut list = ListBuilder::new(KeyKind::Hex)?;
-        for number in numbers {
-            list.add(&hash(number), b"")?;
-        }
         let series = self.cluster.client()?.series(series);
-        series.publish_hashed(list.finish()?).sign_with(self.key.clone()).await?;
+        series.publish_hashed(list_of(ListBuilder::new(KeyKind::Hex)?, numbers)?).sign_with(self.key.clone()).await?;
         Ok(series.newest().await?.number())
+    }
+
+    /// Like [`Self::publish_hashes`], but with the same salts each time, and without measuring. Salts decide how full the fullest
+    /// bucket is, and with it the size of every answer.
+    pub(crate) async fn publish_reproducibly(&self, numbers: Range<u64>) -> Result<()> {
+        let list = list_of(ListBuilder::seeded(KeyKind::Hex, 0)?, numbers)?;
+        let series = self.cluster.client_builder().timeout(LONG_TIMEOUT).build()?.series(SERIES);
+        series.publish_hashed(list).fingerprint_bytes(5).sign_with(self.key.clone()).await?;
+        self.wait_until_stored().await
     }
 
     /// Publishes the [hashes](hash) of these numbers, with fingerprints of five bytes.
@@ -125,11 +130,23 @@ impl Publisher {
         cost.elapsed = begun.elapsed().as_secs_f64();
         Outcome { stderr: messages.await??, ..Outcome::of(&child.wait_with_output().await?)? }.succeeded()?;
         feeding.await??;
-        within(LONG_TIMEOUT, "the node has stored the list", async || self.cluster.settled().await).await?;
+        self.wait_until_stored().await?;
         cost.node_seconds = cpu_seconds(self.node_id)? - node_before;
         cost.node_disk_bytes = cost.node_disk_bytes.max(folder_bytes(self.cluster.node(0).data()));
         Ok(cost)
     }
+
+    async fn wait_until_stored(&self) -> Result<()> {
+        within(LONG_TIMEOUT, "the node has stored the list", async || self.cluster.settled().await).await
+    }
+}
+
+/// The list of the [hashes](hash) of these numbers.
+fn list_of(mut builder: ListBuilder, numbers: Range<u64>) -> Result<List> {
+    for number in numbers {
+        builder.add(&hash(number), b"")?;
+    }
+    Ok(builder.finish()?)
 }
 
 /// A different text for each number that looks like a SHA-1 hash, in a few nanoseconds.

@@ -101,7 +101,7 @@ impl Service {
         let web = free_port(own_host())?;
         let configuration = with_web_address(web).set("rounds.max_bytes_per_round", json!(PART_BYTES));
         let mut publisher = Publisher::new(cluster_of(programs, 1, configuration).await?)?;
-        publisher.publish_hashes(0..keys).await?;
+        publisher.publish_reproducibly(0..keys).await?;
 
         let (grpc, key) = (publisher.cluster.node(0).addresses().client, publisher.public_key().to_string());
         // Discovery would lead around the link, and refreshes would add to the bytes of checks.

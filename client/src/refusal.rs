@@ -158,12 +158,12 @@ impl Refusal {
             || matches!(self.known_reason(), Some(Reason::Draining | Reason::StorageFailed))
     }
 
-    /// Whether the cluster has no room for a round to start or grow, but expects other rounds to make some.
+    /// Whether the cluster has no room for a start or a publication, but expects other rounds to make some.
     pub(crate) fn is_waiting_for_room(&self) -> bool {
-        use Reason::{MemoryBudgetExceeded, TooManyEndedRounds, TooManyOpenRounds, TooManyRounds};
+        use Reason::{DiskFull, MemoryBudgetExceeded, TooManyEndedRounds, TooManyOpenRounds, TooManyRounds};
         let lacks_room = matches!(
             self.known_reason(),
-            Some(TooManyOpenRounds | TooManyRounds | TooManyEndedRounds | MemoryBudgetExceeded)
+            Some(TooManyOpenRounds | TooManyRounds | TooManyEndedRounds | MemoryBudgetExceeded | DiskFull)
         );
         self.node_is_overloaded && lacks_room
     }

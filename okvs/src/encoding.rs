@@ -57,6 +57,14 @@ impl Encoding {
         header(parameters).to_vec()
     }
 
+    /// Reads the parameters from the start of a file of `file_bytes`, without needing its cells.
+    ///
+    /// # Errors
+    /// [`FormatError`] names the first invalid field.
+    pub fn file_parameters(start: &[u8], file_bytes: u64) -> Result<Parameters, FormatError> {
+        parse_header(start, file_bytes)
+    }
+
     /// Reads an encoding from the bytes that [`Encoding::to_bytes`] returned.
     ///
     /// # Errors
@@ -188,6 +196,10 @@ pub(crate) fn header(parameters: &Parameters) -> [u8; HEADER_BYTES] {
 
 /// Splits a file into its parameters and cells, and checks every field.
 pub(crate) fn parse(bytes: &[u8]) -> Result<(Parameters, &[u8]), FormatError> {
+    Ok((parse_header(bytes, bytes.len() as u64)?, &bytes[HEADER_BYTES..]))
+}
+
+fn parse_header(bytes: &[u8], file_bytes: u64) -> Result<Parameters, FormatError> {
     let mut reader = Reader { rest: bytes, total: bytes.len() };
     if reader.take::<8>()? != MAGIC {
         return Err(FormatError::Magic);
@@ -224,12 +236,12 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<(Parameters, &[u8]), FormatError> {
         }
     }
     let needed = shape.cell_bytes();
-    for found in [cell_bytes, reader.rest.len() as u64] {
+    for found in [cell_bytes, file_bytes.saturating_sub(HEADER_BYTES as u64)] {
         if found != needed {
             return Err(FormatError::Length { found, needed });
         }
     }
-    Ok((Parameters::new(shape, hash_seed, attempt)?, reader.rest))
+    Ok(Parameters::new(shape, hash_seed, attempt)?)
 }
 
 /// Returns the hasher for the [digest](crate::Encoding::digest) of a file, for callers that read it in pieces.

@@ -56,9 +56,15 @@ pub fn content_digest_of_chunks(chunks: impl IntoIterator<Item = impl AsRef<[u8]
 /// depends on the order and the chunking of the pairs.
 #[must_use]
 pub fn chunks_digest(chunks: impl IntoIterator<Item = impl AsRef<[u8]>>) -> [u8; 32] {
+    chunks_digest_of_hashes(chunks.into_iter().map(|chunk| blake3::hash(chunk.as_ref())))
+}
+
+/// Like [`chunks_digest`], from the BLAKE3 hash of each chunk.
+#[must_use]
+pub fn chunks_digest_of_hashes(hashes: impl IntoIterator<Item = blake3::Hash>) -> [u8; 32] {
     let mut hasher = Hasher::new_derive_key("silhouette.dev v1 chunks");
-    for chunk in chunks {
-        hasher.update(blake3::hash(chunk.as_ref()).as_bytes());
+    for hash in hashes {
+        hasher.update(hash.as_bytes());
     }
     *hasher.finalize().as_bytes()
 }

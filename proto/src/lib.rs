@@ -27,7 +27,8 @@ pub use chunk_pairs::{ChunkWriter, MalformedChunk, PairSlices, chunk_pairs};
 #[cfg(feature = "grpc")]
 pub use codec::SmallBufferCodec;
 pub use content_digest::{
-    ContentDigest, PairDigest, chunks_digest, content_digest, content_digest_of_chunks, pair_digest, sort_digests,
+    ContentDigest, PairDigest, chunks_digest, chunks_digest_of_hashes, content_digest, content_digest_of_chunks,
+    pair_digest, sort_digests,
 };
 #[cfg(feature = "grpc")]
 pub use delivery::{connect_error, is_outcome_unknown};

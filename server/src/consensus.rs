@@ -17,6 +17,7 @@ mod apply_thread;
 mod backpressure;
 pub(crate) mod clock;
 mod handle;
+mod index_cache;
 mod log;
 mod membership;
 mod messages;
@@ -166,6 +167,8 @@ pub struct RaftSettings {
     pub read_timeout: Duration,
     /// Time for which the disk may keep a leader from applying any committed entry, before it hands over leadership.
     pub apply_lag: Duration,
+    /// Maximum bytes of the key indexes of open rounds. A single index may exceed it.
+    pub index_bytes: u64,
 }
 
 impl RaftSettings {
@@ -197,6 +200,7 @@ impl Default for RaftSettings {
             snapshot_timeout: Duration::from_mins(1),
             read_timeout: Duration::from_secs(5),
             apply_lag: Duration::from_secs(5),
+            index_bytes: 256 * MIB,
         }
     }
 }

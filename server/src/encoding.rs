@@ -1,18 +1,20 @@
 //! The encodings of rounds: this member makes, fetches, stores and serves them.
 //!
 //! ```text
-//!   state ──view──> work (pure) ──┬──> encoder   one small and one large round at a time, each in seal order
+//!   state ──view──> work (pure) ──┬──> encoder   one round in each of three lanes, in seal order
 //!     ^                  ^        ├──> fetcher   Ready rounds that this member lacks, from other members
-//!     │ applied          │ made,  └──> reporter  reports that the state does not have yet
-//!     │                  │ fetched
-//!  consensus           reconciler ──> held rounds, files
+//!     │ applied          │ made,  ├──> reporter  reports that the state does not have yet
+//!     │                  │ fetched└──> eraser    keys and files of ended rounds
+//!  consensus           reconciler ──> registry of held rounds, files <── loader <── calls
 //! ```
+//!
+//! Tables in memory are only a cache of their files. Encoder, fetcher and loader take their memory from one pool.
 //!
 //! # Invariants
 //! - Raft never waits for this module: the reconciler reads the applied state and proposes reports like any other
 //!   caller.
-//! - A round is held only if both of its files have the digests that the members agreed on. It is hashed again from
-//!   time to time; if it has changed, it is dropped and obtained again.
+//! - A file is written, and a table answers queries, only if it has the digest that the members agreed on, or that this member
+//!   reports. Both are hashed again from time to time; what has changed is replaced.
 //! - A fenced member holds no rounds.
 //! - A file, its key and the state that names its round are on disk before the state lists this member as a holder. It is
 //!   removed once no round needs it.
@@ -20,15 +22,24 @@
 //! - Files are encrypted with a key per round, which is destroyed when the round ends.
 
 mod attention;
+mod cache;
 mod damage;
 mod encoder;
+mod eraser;
 mod fetcher;
 mod files;
 mod held;
+mod inspection;
+mod loaded;
+mod loader;
 mod migration;
+mod permit;
+mod pool;
 mod recipe;
 mod reconciler;
+mod registry;
 mod rehash;
+mod repair;
 mod reporter;
 mod stored_file;
 mod unstored;
@@ -44,27 +55,39 @@ use std::{
 use damage::DamageTracker;
 pub use damage::{DamageObserver, DamagedPart};
 use files::EncodingFiles;
-use held::EncodingRegistry;
-pub(crate) use held::{FilePart, Format, RoundFile, Table};
-pub use held::{HeldRound, MismatchError};
+use futures::{Stream, StreamExt as _, stream};
+pub use held::MismatchError;
+pub(crate) use held::{FilePart, Format, HeldRound, RoundFile, TableShape};
+pub use loaded::LoadedRound;
+use loader::Loader;
 use parking_lot::Mutex;
+pub(crate) use pool::CacheUse;
+use pool::Pool;
 pub use recipe::{DecryptedChunks, Pairs, Recipe, RecipeError};
 use reconciler::EncodingReconciler;
 pub(crate) use rehash::is_intact_in_memory;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
+    cache_misses::Misses,
     consensus::Consensus,
+    error::ApiError,
     ids::RoundUid,
+    memory_shares::MemoryShares,
+    state::{Round, State},
     storage::{StorageError, Store},
 };
+
+/// How many rounds with unreadable files may wait for their check.
+const MAX_SUSPECTS: usize = 16;
 
 /// Settings for making and sending encodings.
 #[derive(Clone)]
 pub struct EncodingSettings {
     /// Maximum number of threads per encode; the cluster's limit applies as well.
     pub threads: NonZeroUsize,
+    pub memory: MemoryShares,
     /// Size of the parts in which a file is sent to a peer, in bytes.
     pub part_bytes: usize,
     /// Interval at which held rounds are hashed again.
@@ -80,8 +103,7 @@ pub struct EncodingSettings {
 /// The encodings that this member holds, and the tasks that obtain them. Cheap to clone.
 #[derive(Clone)]
 pub struct Encodings {
-    registry: Arc<EncodingRegistry>,
-    files: Arc<EncodingFiles>,
+    loader: Arc<Loader>,
     damages: Arc<DamageTracker>,
     part_bytes: usize,
     /// The reconciler's task, until it is stopped.
@@ -89,17 +111,17 @@ pub struct Encodings {
 }
 
 impl Encodings {
-    /// Loads stored encodings, newest first, and starts encoding, fetching and reporting. Must be called within a tokio
-    /// runtime.
+    /// Finds the stored encodings, and starts encoding, fetching and reporting. Must be called within a tokio runtime.
     pub fn start(consensus: Consensus, settings: EncodingSettings) -> Result<Self, StorageError> {
-        let files = open_files(consensus.store())?;
-        let (registry, part_bytes) = (Arc::new(EncodingRegistry::default()), settings.part_bytes.max(1));
+        let (files, pool) = (Arc::new(open_files(consensus.store())?), Arc::new(Pool::new(settings.memory)));
+        let threads = encoder::threads(&settings, consensus.state().limits().encoding_threads);
+        let (suspect, suspects) = mpsc::channel(MAX_SUSPECTS);
+        let (loader, part_bytes) = (Arc::new(Loader::new(pool, files, threads, suspect)), settings.part_bytes.max(1));
         let damages = Arc::new(DamageTracker::new(Arc::clone(&settings.observe_damage)));
-        let (files, held, found) = (Arc::new(files), Arc::clone(&registry), Arc::clone(&damages));
-        let mut reconciler = EncodingReconciler::new(consensus, Arc::clone(&files), held, found, settings);
-        reconciler.load();
-        let task = AbortOnDropHandle::new(tokio::spawn(reconciler.run()));
-        Ok(Self { registry, files, damages, part_bytes, reconciler: Arc::new(Mutex::new(Some(task))) })
+        let mut reconciler = EncodingReconciler::new(consensus, Arc::clone(&loader), Arc::clone(&damages), settings);
+        reconciler.hold_stored_rounds();
+        let task = AbortOnDropHandle::new(tokio::spawn(reconciler.run(suspects)));
+        Ok(Self { loader, damages, part_bytes, reconciler: Arc::new(Mutex::new(Some(task))) })
     }
 
     /// Removes the encoding files after this member was removed from the cluster and has stopped.
@@ -108,18 +130,78 @@ impl Encodings {
     }
 
     /// Returns a Ready round if this member holds its agreed encoding.
-    pub fn get(&self, uid: RoundUid) -> Option<Arc<HeldRound>> {
-        self.registry.get(uid)
+    pub(crate) fn get(&self, uid: RoundUid) -> Option<Arc<HeldRound>> {
+        self.loader.registry.get(uid)
+    }
+
+    /// Waits until this member holds a round.
+    pub(crate) async fn until_held(&self, uid: RoundUid) {
+        self.loader.registry.until(uid, true).await;
     }
 
     /// Whether this member has encoded a round, and only has to notice that it is Ready in order to hold it.
     pub(crate) fn is_about_to_hold(&self, uid: RoundUid) -> bool {
-        self.registry.is_about_to_hold(uid)
+        self.loader.registry.findings.read().encoded.contains(&uid)
     }
 
-    /// Watches which Ready rounds this member holds.
-    pub fn held(&self) -> watch::Receiver<Arc<BTreeSet<RoundUid>>> {
-        self.registry.watch()
+    /// The tables of held rounds, which are loaded if necessary; `None` if one cannot be. If the caller goes away, the load goes on.
+    pub(crate) async fn tables(&self, rounds: &[Arc<HeldRound>]) -> Option<Vec<Arc<LoadedRound>>> {
+        self.loader.tables(rounds).await
+    }
+
+    /// Returns the rest of a file from `offset` on, in parts of `part_bytes`, without loading its round.
+    ///
+    /// Each part is read only when it is requested, and is `None` once the round is no longer held. So a slow reader keeps neither
+    /// memory nor a file.
+    pub(crate) fn parts(
+        &self,
+        held: &HeldRound,
+        file: RoundFile,
+        offset: u64,
+        part_bytes: usize,
+    ) -> Result<impl Stream<Item = Option<FilePart>> + Send + use<>, ApiError> {
+        let (loader, uid, total_bytes) = (Arc::clone(&self.loader), held.uid, held.file_bytes(file));
+        Ok(stream::iter(held.ranges(file, offset, part_bytes)?).then(move |range| {
+            let loader = Arc::clone(&loader);
+            async move { Some(FilePart { bytes: loader.part(uid, file, range).await?, total_bytes }) }
+        }))
+    }
+
+    /// The number of Ready rounds that this member holds.
+    pub(crate) fn held_count(&self) -> usize {
+        self.loader.registry.len()
+    }
+
+    /// The rounds that this member has yet to get before it can serve everything: Ready ones that it does not hold, and lists in
+    /// service that it has never loaded. Lost rounds do not count, since no member can get them.
+    pub(crate) fn missing(&self, state: &State) -> BTreeSet<RoundUid> {
+        let registry = &self.loader.registry;
+        let (revision, mut candidates) = {
+            let findings = registry.findings.read();
+            (findings.revision, findings.missing.clone())
+        };
+        candidates.extend(state.rounds_changed_after(revision).map(|round| round.uid()));
+        candidates.retain(|uid| registry.get(*uid).is_none());
+        candidates.extend(state.rounds_in_service().map(Round::uid).filter(|uid| !registry.was_loaded(*uid)));
+        let is_served = |round: &Round| round.ready().is_some() && !round.is_lost();
+        candidates.into_iter().filter(|uid| state.live_round(*uid).is_some_and(is_served)).collect()
+    }
+
+    /// The rounds that this member has too little memory to encode or to load.
+    pub(crate) fn oversized(&self) -> Vec<RoundUid> {
+        let registry = &self.loader.registry;
+        let mut rounds = registry.findings.read().oversized.clone();
+        rounds.extend(registry.unloadable.read().iter());
+        rounds
+    }
+
+    pub(crate) fn cache_use(&self) -> CacheUse {
+        self.loader.pool.cache_use()
+    }
+
+    /// How often queries have had to load a table.
+    pub(crate) fn misses(&self) -> Misses {
+        self.loader.misses.get()
     }
 
     /// Watches which Ready rounds are damaged on this member and not yet repaired.
@@ -134,10 +216,9 @@ impl Encodings {
 
     /// Whether each round that this member has stored still has the file of its encoding, so that a restart would find it. Blocks.
     pub(crate) fn have_their_files(&self) -> bool {
-        let held = self.held().borrow().clone();
-        held.iter().filter_map(|uid| self.get(*uid)).filter(|round| round.is_stored()).all(|round| {
-            let file = self.files.open_file(round.uid(), round.encoding_digest());
-            file.is_ok_and(|file| file.length() == round.encoding_bytes() as u64)
+        self.loader.registry.stored().iter().all(|held| {
+            let file = self.loader.files.open_file(held.uid, held.files.encoding);
+            file.is_ok_and(|file| file.length() == held.encoding_bytes)
         })
     }
 

@@ -196,7 +196,8 @@ pub enum ApiError {
     StorageFailed,
     /// The disks of most voters are nearly full.
     #[error(
-        "the cluster accepts no more rounds or pairs because the disks of members {} are nearly full; delete \
+        "the cluster accepts no more rounds or pairs because the disks of members {} are nearly full, or would be with the rounds that \
+         are under way; delete \
              rounds with silhouettectl round delete or give these members larger disks",
         list(members, ", ")
     )]
@@ -257,7 +258,7 @@ pub enum ApiError {
     AuditLogBlocked,
     /// A round needs more memory than the caller's grant has left.
     #[error(
-        "round {id} needs {} of memory on each node, but only {} is left of the share that the caller's grant gives to \
+        "round {id} needs {} more on each node, but only {} is left of the share that the caller's grant gives to \
          the rounds {rounds}",
         MemorySize::Needed(*bytes),
         MemorySize::Available(*limit)
@@ -266,22 +267,14 @@ pub enum ApiError {
         id: RoundId,
         bytes: u64,
         limit: u64,
-        /// All the memory that the grant gives, in bytes.
-        share: u64,
         /// The grant's patterns.
         rounds: String,
     },
-    /// The cluster or a grant has too little memory for a round. The advice changes nothing but the message.
-    #[error("{refusal}. {advice}")]
-    WithMemoryAdvice { refusal: Box<Self>, advice: String },
     /// Readers of a series would get a new round in place of its list.
     #[error(
         "round {id} would replace the list that is published as series {series}; choose another name for the round"
     )]
     SeriesHasList { id: RoundId, series: String },
-    /// A round would fit, but others have waited longer for room.
-    #[error("round {id} waits in line behind other rounds, for which the cluster has no room yet")]
-    InLine { id: RoundId },
     /// A refusal for lack of room that other rounds are about to give back. It only adds a delay, after which clients retry.
     #[error(transparent)]
     Temporary(Box<Self>),
@@ -298,6 +291,12 @@ pub enum ApiError {
         /// The grant's patterns.
         rounds: String,
     },
+    /// The members have no memory for the records of further rounds.
+    #[error(
+        "the cluster keeps {limit} rounds, which is the most that its memory allows; delete some, or give the nodes more memory \
+         (memory.budget_bytes)"
+    )]
+    TooManyRecords { limit: u64 },
     /// The members have no memory for the names of further ended rounds.
     #[error(
         "the cluster keeps the names of {limit} deleted and expired rounds, which is the most that its memory allows; the next \

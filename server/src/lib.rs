@@ -10,6 +10,7 @@
 
 mod access;
 mod audit;
+mod cache_misses;
 mod call_layer;
 pub mod client_api;
 pub mod config;
@@ -20,6 +21,7 @@ pub mod encoding;
 pub mod error;
 mod http_api;
 pub(crate) mod limits;
+pub mod memory_shares;
 mod mirror;
 pub mod node;
 pub(crate) mod peer_api;

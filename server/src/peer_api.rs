@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures::{Stream, stream};
+use futures::{Stream, StreamExt as _};
 use parking_lot::RwLock;
 use silhouette_proto::v1::{
     self, EncodingFile, ExchangeRequest, FetchEncodingRequest, FetchEncodingResponse, FetchSnapshotRequest,
@@ -114,8 +114,9 @@ impl v1::raft_server::Raft for RaftService {
             let mut messages = decode_messages(batch.messages)?;
             // The header has been checked, and Raft replies to this sender.
             messages.retain(|message| message.from == sender.0);
-            let disk_nearly_full = batch.header.is_some_and(|header| header.disk_nearly_full);
-            member.consensus.transport().learn_disk(sender, disk_nearly_full);
+            if let Some(header) = &batch.header {
+                member.consensus.transport().learn_disk(sender, header);
+            }
             member.consensus.receive(messages).await;
         }
         Ok(Response::new(v1::ExchangeResponse {}))
@@ -186,23 +187,23 @@ fn send_encoding(
         request.round_uid.parse().map_err(|_| ApiError::field("round_uid", "must be 32 hexadecimal digits"))?;
     let digest = Digest::try_from(&request.digest[..]).map_err(|_| ApiError::field("digest", "must be 32 bytes"))?;
     let Some(round) = encodings.get(uid) else { return Err(not_held(&consensus.state(), uid)) };
-    let (file, found) = match request.file() {
-        EncodingFile::Encoding => (RoundFile::Encoding, round.encoding_digest()),
-        EncodingFile::Hint => (RoundFile::Hint, round.hint_digest()),
+    let file = match request.file() {
+        EncodingFile::Encoding => RoundFile::Encoding,
+        EncodingFile::Hint => RoundFile::Hint,
         EncodingFile::Unspecified => return Err(ApiError::field("file", "must be the encoding or the hint")),
     };
-    if digest != found {
+    if digest != round.files.of_file(file) {
         return Err(match consensus.state().live_round(uid) {
             Some(round) => ApiError::EncodingMismatch { id: round.id().clone() },
             None => ApiError::RoundNotFound { round: RoundName::Uid(uid) },
         });
     }
-    let parts = round.parts(file, request.offset, encodings.part_bytes())?.map(move |part| {
+    let parts = encodings.parts(&round, file, request.offset, encodings.part_bytes())?.map(move |part| {
         // The requester continues with another member.
         let FilePart { bytes, total_bytes } = part.ok_or(ApiError::RoundNotFound { round: RoundName::Uid(uid) })?;
         Ok(FetchEncodingResponse { part: bytes, total_bytes })
     });
-    Ok(Box::pin(stream::iter(parts)))
+    Ok(Box::pin(parts))
 }
 
 fn not_held(state: &State, uid: RoundUid) -> ApiError {

@@ -12,7 +12,7 @@
 //! service.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     fmt,
     time::{Duration, Instant},
 };
@@ -21,8 +21,7 @@ use silhouette_proto::v1::CheckReason;
 
 use crate::{
     config::ReadinessSection,
-    ids::{LogIndex, RoundId, RoundUid},
-    state::State,
+    ids::{LogIndex, RoundUid},
     storage::Fault,
 };
 
@@ -39,22 +38,13 @@ pub enum Membership {
     Removed,
 }
 
-/// A round that the cluster serves: one that is Ready and has not expired.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ServedRound {
-    /// Its id, for messages.
-    pub id: RoundId,
-    /// Whether this node holds its encoding.
-    pub held: bool,
-}
-
-impl ServedRound {
-    /// All rounds that `state` serves. `held` are the rounds whose encoding this node holds. Rounds that are still
-    /// being encoded are not included, and nor are lost ones, which would keep every node unready.
-    pub fn all(state: &State, held: &BTreeSet<RoundUid>) -> BTreeMap<RoundUid, Self> {
-        let served = state.live_rounds().filter(|round| round.ready().is_some() && !round.is_lost());
-        served.map(|round| (round.uid(), Self { id: round.id().clone(), held: held.contains(&round.uid()) })).collect()
-    }
+/// Why a node cannot serve a Ready round.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Absence {
+    /// It has yet to encode, fetch or load it.
+    Pending,
+    /// It had the round, and has found it damaged.
+    Damaged,
 }
 
 /// The leader's latest answer to the node's periodic request for the commit index.
@@ -78,8 +68,12 @@ pub struct Observation {
     pub commit: LogIndex,
     pub applied: LogIndex,
     pub confirmation: Option<Confirmation>,
-    /// All rounds that the cluster serves.
-    pub rounds: BTreeMap<RoundUid, ServedRound>,
+    /// How many rounds are Ready, and how many of them the node holds.
+    pub ready_rounds: usize,
+    pub held_rounds: usize,
+    /// The Ready rounds whose files the node lacks, and the lists in service that it has never loaded. Lost rounds are left out,
+    /// since they would keep every node unready.
+    pub missing_rounds: BTreeMap<RoundUid, Absence>,
     /// Why the node cannot load a round whose files it has, if it cannot.
     pub load_obstacle: Option<String>,
     /// Why the disk is not writable, if it is not.
@@ -187,11 +181,12 @@ impl Readiness {
     }
 
     fn rounds_held(&mut self, now: Instant, observation: &Observation) -> Check {
-        let missing = self.rounds.missing(now, &observation.rounds, self.caught_up, self.settings.new_round_grace);
-        Check::new(CheckName::RoundsHeld, missing.is_empty(), || {
+        let missing =
+            self.rounds.missing(now, &observation.missing_rounds, self.caught_up, self.settings.new_round_grace);
+        Check::new(CheckName::RoundsHeld, missing == 0, || {
             // Without their names: probes need no credentials, and a team may not see the rounds of another.
             let cause = observation.load_obstacle.as_ref().map_or_default(|cause| format!(": {cause}"));
-            format!("does not have the encodings of {} of {} rounds{cause}", missing.len(), observation.rounds.len())
+            format!("does not have the encodings of {missing} of {} rounds{cause}", observation.ready_rounds)
         })
         .with_reason(observation.load_obstacle.as_ref().map(|_| CheckReason::FilesUnreadable))
     }
@@ -376,7 +371,7 @@ impl Liveness {
     }
 }
 
-/// When this process first saw that a round is served.
+/// When this process first saw that it lacks a round.
 #[derive(Debug, Clone, Copy)]
 enum FirstSeen {
     /// Before the node had caught up: the round existed already, and clients expect the node to have it.
@@ -385,7 +380,7 @@ enum FirstSeen {
     Later(Instant),
 }
 
-/// The served rounds that have been seen, and when each was first seen.
+/// The missing rounds, and when each was first seen.
 #[derive(Debug, Default)]
 struct RoundAges {
     first: BTreeMap<RoundUid, FirstSeen>,
@@ -394,25 +389,25 @@ struct RoundAges {
 }
 
 impl RoundAges {
-    /// Served rounds whose encoding this node does not have and whose grace period is over.
-    fn missing<'a>(
+    /// Counts the missing rounds whose grace period is over. A damaged round has none.
+    fn missing(
         &mut self,
         now: Instant,
-        served: &'a BTreeMap<RoundUid, ServedRound>,
+        rounds: &BTreeMap<RoundUid, Absence>,
         caught_up: bool,
         grace: Duration,
-    ) -> Vec<&'a RoundId> {
-        self.first.retain(|uid, _| served.contains_key(uid));
+    ) -> usize {
+        self.first.retain(|uid, _| rounds.contains_key(uid));
         let (first, at_start) = (&mut self.first, !self.caught_up);
-        let missing = served.iter().filter(|(uid, round)| {
+        let overdue = rounds.iter().filter(|(uid, absence)| {
             let first_seen =
                 *first.entry(**uid).or_insert(if at_start { FirstSeen::AtStart } else { FirstSeen::Later(now) });
             let is_new = matches!(first_seen, FirstSeen::Later(since) if now.saturating_duration_since(since) < grace);
-            !round.held && !is_new
+            **absence == Absence::Damaged || !is_new
         });
-        let missing = missing.map(|(_, round)| &round.id).collect();
+        let overdue = overdue.count();
         self.caught_up |= caught_up;
-        missing
+        overdue
     }
 }
 

@@ -43,6 +43,7 @@ mod round_key;
 mod store;
 mod watermark;
 
+pub(crate) use chunks::TolerantReader;
 use database::{Database, Family};
 pub use disk_space::DiskSpace;
 pub(crate) use disk_space::check_room;

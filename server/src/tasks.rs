@@ -167,7 +167,7 @@ pub(crate) async fn register(consensus: Consensus, record: MemberRecord) {
                 match consensus.report(&report).await.map_err(|status| status.message().to_owned()) {
                     Ok(()) => {
                         tracing::info!(member = %record.id, "registered with the cluster");
-                        warn_of_a_small_budget(record.memory_budget_bytes, consensus.state().reserved_bytes());
+                        warn_of_a_small_budget(record.memory_budget_bytes, consensus.state().reserved_memory_bytes());
                     }
                     // Log the same error only once.
                     Err(error) if error != last_error => {
@@ -188,13 +188,13 @@ pub(crate) async fn register(consensus: Consensus, record: MemberRecord) {
     }
 }
 
-/// Warns that no round can start for a while because of this member's budget. Existing reservations remain.
+/// Warns that no round can start for a while because of this member's budget.
 fn warn_of_a_small_budget(budget: u64, reserved: u64) {
     if budget < reserved {
         tracing::warn!(
             budget,
             reserved,
-            "this member offers less memory than rounds reserve; no round can be started until some have ended"
+            "this member offers less memory than is set aside for existing rounds; no round can be started until some have ended"
         );
     }
 }

@@ -12,7 +12,7 @@ use std::{
     error::Error as _,
     io,
     iter::successors,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{Arc, atomic::AtomicU64},
     time::Duration,
 };
 
@@ -98,7 +98,7 @@ struct Shared {
     observer: Arc<Observer>,
     peers: Mutex<BTreeMap<MemberId, Peer>>,
     /// Members that have reported that their disks are nearly full.
-    full_disks: Mutex<BTreeSet<MemberId>>,
+    spare_disks: Mutex<BTreeMap<MemberId, u64>>,
 }
 
 impl Transport {
@@ -112,8 +112,8 @@ impl Transport {
         settings: TransportSettings,
     ) -> Self {
         let (runtime, observer) = (Handle::current(), Arc::new(Observer::new()));
-        let (peers, full_disks) = (Mutex::default(), Mutex::default());
-        let shared = Shared { cluster, member, instance, advertised, settings, runtime, observer, peers, full_disks };
+        let (peers, spare_disks) = (Mutex::default(), Mutex::default());
+        let shared = Shared { cluster, member, instance, advertised, settings, runtime, observer, peers, spare_disks };
         Self { shared: Arc::new(shared) }
     }
 
@@ -223,24 +223,26 @@ impl Transport {
         *header.to_instance == self.shared.instance.0 && sender.is_none_or(|sender| *header.from_instance == sender.0)
     }
 
-    /// From now on, reports to peers whether this member's disk is nearly full.
-    pub(crate) fn share_disk_state(&self, nearly_full: Arc<AtomicBool>) {
-        self.shared.observer.disk_nearly_full.get_or_init(|| nearly_full);
+    /// From now on, reports to peers how many bytes this member's disk can take before it is nearly full.
+    pub(crate) fn share_disk_state(&self, spare_bytes: Arc<AtomicU64>) {
+        self.shared.observer.disk_spare_bytes.get_or_init(|| spare_bytes);
     }
 
-    /// Records whether a peer's disk is nearly full.
-    pub(crate) fn learn_disk(&self, member: MemberId, nearly_full: bool) {
-        let mut full = self.shared.full_disks.lock();
-        if !nearly_full {
-            full.remove(&member);
-        } else if full.len() < MAX_PEERS {
-            full.insert(member);
+    /// Records what a peer has reported about its disk.
+    pub(crate) fn learn_disk(&self, member: MemberId, header: &PeerHeader) {
+        // Members of 0.10 say only whether it is nearly full.
+        let spare_bytes = if header.disk_nearly_full { 0 } else { header.disk_spare_bytes.unwrap_or(u64::MAX) };
+        let mut disks = self.shared.spare_disks.lock();
+        if disks.len() >= MAX_PEERS && !disks.contains_key(&member) {
+            // The lowest id is the most likely to have been removed.
+            disks.pop_first();
         }
+        disks.insert(member, spare_bytes);
     }
 
-    /// Peers whose disks are nearly full, according to their last reports.
-    pub(crate) fn full_disks(&self) -> BTreeSet<MemberId> {
-        self.shared.full_disks.lock().clone()
+    /// How many bytes a peer's disk can take before it is nearly full, according to its last report.
+    pub(crate) fn spare_disk_bytes(&self, member: MemberId) -> u64 {
+        self.shared.spare_disks.lock().get(&member).copied().unwrap_or(u64::MAX)
     }
 
     /// Calls `report` whenever messages to a member were dropped or could not be delivered (`report_unreachable`). It
@@ -293,6 +295,7 @@ impl Shared {
             to_member: member.0,
             from_address: self.advertised.clone(),
             disk_nearly_full: false,
+            disk_spare_bytes: None,
             from_instance: Bytes::copy_from_slice(&self.instance.0),
             to_instance: instance.map_or_default(|instance| Bytes::copy_from_slice(&instance.0)),
         };

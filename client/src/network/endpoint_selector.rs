@@ -33,6 +33,8 @@ pub(crate) struct EndpointSelector {
     reconnections: u32,
     pauses: u32,
     minimum_pause: Duration,
+    /// Until the next progress, pauses may grow up to this, if it is more than usual.
+    longest_pause: Duration,
 }
 
 impl EndpointSelector {
@@ -47,6 +49,7 @@ impl EndpointSelector {
             reconnections: 0,
             pauses: 0,
             minimum_pause: Duration::ZERO,
+            longest_pause: Duration::ZERO,
         }
     }
 
@@ -60,7 +63,8 @@ impl EndpointSelector {
             }
             None if !self.is_retryable() => Step::GiveUp,
             None => {
-                let pause = self.backoff.pause(self.pauses, jitter).max(self.minimum_pause);
+                let backoff = Backoff { longest: self.backoff.longest.max(self.longest_pause), ..self.backoff };
+                let pause = backoff.pause(self.pauses, jitter).max(self.minimum_pause);
                 self.asked.clear();
                 self.retryable = false;
                 self.uninitialised = false;
@@ -107,6 +111,10 @@ impl EndpointSelector {
     /// Sets the minimum pause before the next pass, as a refusal requested.
     pub(crate) fn pause_at_least(&mut self, pause: Duration) {
         self.minimum_pause = self.minimum_pause.max(pause);
+    }
+
+    pub(crate) fn allow_pauses_of(&mut self, pause: Duration) {
+        self.longest_pause = pause;
     }
 
     /// Asks these nodes only after the next pause.

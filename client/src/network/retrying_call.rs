@@ -24,6 +24,9 @@ const RECORD_BYTES: u64 = 16 << 10;
 /// A call does not pause if that leaves less time than this until its lookup's deadline.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(50);
 
+/// The pauses of a call that waits for room grow up to this, since thousands of workers may be waiting with it.
+const LONGEST_PAUSE_FOR_ROOM: Duration = Duration::from_secs(8);
+
 /// A call in progress: the nodes that were asked, their failures, and the time left.
 #[derive(Debug)]
 pub(crate) struct RetryingCall {
@@ -329,7 +332,8 @@ impl RetryingCall {
             // Where all servers are overloaded, asking each in turn would multiply the load.
             let nodes = self.network.directory().addresses();
             let is_second_attempt = self.call.route.is_some() && refusal.node_is_overloaded() && nodes.len() > 1;
-            if is_second_attempt && !self.network.pace.take_attempt() {
+            // Room is the whole cluster's, so the other nodes would only forward the call to the same leader.
+            if refusal.is_waiting_for_room() || (is_second_attempt && !self.network.pace.take_attempt()) {
                 self.selector.postpone(nodes);
             }
         }
@@ -353,6 +357,7 @@ impl RetryingCall {
                     tracing::info!(call = self.call.what, cause = %failure, "waiting for room in the cluster");
                 }
                 self.since = Instant::now();
+                self.selector.allow_pauses_of((self.time_limit / 4).min(LONGEST_PAUSE_FOR_ROOM));
                 self.pending.note(address, failure.to_string(), true);
             }
             // A referral to the leader must not hide what the leader has said.

@@ -14,7 +14,7 @@ use super::{
     ListPublication, Pruning, Series,
     pruning::{Successor, expiry_of, is_list},
     publication::ListOptions,
-    replacing::{DEADLINE, list_spec, missing_memory, not_pruned, spec_within},
+    replacing::{DEADLINE, list_spec, missing_bytes, not_pruned, spec_within},
     safeguards::{Suspicion, check_min_keys, judge_keys},
 };
 use crate::{
@@ -154,16 +154,15 @@ fn rough_pairs(list: &Round) -> Option<u64> {
     of_short_list.map(|bound| bound / 100 * 100).or(list.capacity.filter(|capacity| *capacity > MIN_CAPACITY))
 }
 
-/// Adds to a refusal for lack of room which of the series' rounds can be deleted, unless that would free too little memory.
+/// Adds to a refusal for lack of room which of the series' rounds can be deleted, unless that would free too little.
 fn name_spare_list(mut error: Error, rounds: &[Round]) -> Error {
     let ready = rounds.iter().filter(|round| round.phase == Phase::Ready);
     let in_service = ready.clone().rfind(|round| !round.lost).map(|round| round.uid);
     let mut spare = ready.filter(|round| is_list(round) && Some(round.uid) != in_service);
     let spare_bytes: u64 = spare.clone().map(|round| round.reserved_bytes).sum();
-    let is_enough = missing_memory(&error).is_none_or(|bytes| bytes <= spare_bytes);
+    let is_enough = missing_bytes(&error).is_some_and(|bytes| bytes <= spare_bytes);
     if let Error::Refused(refusal) = &mut error
-        && (refusal.is(Reason::MemoryBudgetExceeded) || refusal.is(Reason::TooManyRounds))
-        && is_enough
+        && (is_enough || refusal.is(Reason::TooManyRounds))
         && let Some(Round { id, .. }) = spare.next()
     {
         refusal

@@ -32,8 +32,8 @@ pub(super) fn in_service(rounds: &[Round]) -> Option<&Round> {
     rounds.iter().rfind(|round| round.is_published_list())
 }
 
-/// How many more bytes the nodes would need, if they have refused a round for lack of memory.
-pub(super) fn missing_memory(error: &Error) -> Option<u64> {
+/// How many bytes other rounds would have to give back, if a round was refused for lack of them, as by a quota.
+pub(super) fn missing_bytes(error: &Error) -> Option<u64> {
     let Error::Refused(refusal) = error else { return None };
     let number = |name| refusal.metadata(name)?.parse::<u64>().ok();
     refusal.is(Reason::MemoryBudgetExceeded).then_some(number("bytes")?.saturating_sub(number("limit")?))

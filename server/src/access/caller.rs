@@ -12,7 +12,7 @@ use super::{Facts, principal::Principal};
 use crate::{
     error::{ApiError, RoundName},
     ids::{RoundId, RoundUid, WorkerName},
-    state::{Phase, Round, RoundSpec, State},
+    state::{Round, RoundSpec, State},
 };
 
 /// The caller of a method. It has only the grants whose role may call that method.
@@ -49,7 +49,7 @@ impl Caller {
         Self { refusal, ..Self::new(Principal { grants: Some(Vec::new()), ..Principal::default() }, facts, 0) }
     }
 
-    /// Stands for the starter of a round, within whose share it grows whoever publishes.
+    /// Stands for the starter of a round, towards whose share it counts whoever publishes.
     pub(crate) fn starter_of(spec: &RoundSpec) -> Self {
         Self::new(Principal { grants: Some(spec.starter_grants.clone()), ..Principal::default() }, Facts::default(), 0)
     }
@@ -285,19 +285,14 @@ impl Caller {
         self.grants().iter().any(|grant| grant.open_rounds.is_some() || grant.memory.is_some())
     }
 
-    /// What a round that starts small has to remember of its starter. Names of workers are left out, since it is stored in the clear.
-    pub(crate) fn grants_for_growth(&self, id: &RoundId) -> Vec<Grant> {
+    /// What a round without a bound has to remember of its starter. Names of workers are left out, since it is stored in the clear.
+    pub(crate) fn grants_to_remember(&self, id: &RoundId) -> Vec<Grant> {
         let unnamed =
             |grant: &Grant| Grant { rights: Rights { worker: None, ..grant.rights.clone() }, ..grant.clone() };
         self.grants_for(id).filter(|_| self.has_share()).map(unnamed).collect()
     }
 
-    /// Names the share that this round counts towards; empty if the caller has none for it.
-    pub(crate) fn share_of(&self, id: &RoundId) -> String {
-        patterns(self.grants_for(id).filter(|grant| grant.open_rounds.is_some() || grant.memory.is_some()))
-    }
-
-    /// Fails if a new round would exceed the memory budget or the share of rounds of every grant that covers it.
+    /// Fails if a new round would exceed the quota or the share of rounds of every grant that covers it.
     pub(crate) fn check_budget(
         &self,
         state: &State,
@@ -305,17 +300,16 @@ impl Caller {
         spec: &RoundSpec,
         further_parts: u32,
     ) -> Result<(), ApiError> {
-        // The state refuses a spec that cannot be planned, and says why.
-        let bytes = || state.reservation_of(spec, further_parts).unwrap_or(0);
+        let bytes = || state.charge_at_start(spec, further_parts);
         let outcomes = self
             .grants_for(id)
-            .map(|grant| check_share(grant, state).and_then(|()| check_memory(grant, state, id, bytes)));
+            .map(|grant| check_share(grant, state).and_then(|()| check_quota(grant, state, id, bytes)));
         outcomes.reduce(Result::or).unwrap_or(Ok(()))
     }
 
-    /// Fails if a round cannot take further bytes within the memory budget of any grant that covers it.
-    pub(crate) fn check_growth(&self, state: &State, id: &RoundId, bytes: u64) -> Result<(), ApiError> {
-        self.grants_for(id).map(|grant| check_memory(grant, state, id, || bytes)).reduce(Result::or).unwrap_or(Ok(()))
+    /// Fails if the charge of a round cannot rise by `bytes` within the quota of any grant that covers it.
+    pub(crate) fn check_increase(&self, state: &State, id: &RoundId, bytes: u64) -> Result<(), ApiError> {
+        self.grants_for(id).map(|grant| check_quota(grant, state, id, || bytes)).reduce(Result::or).unwrap_or(Ok(()))
     }
 
     fn grants_for(&self, id: &RoundId) -> impl Iterator<Item = &Grant> {
@@ -329,7 +323,7 @@ fn check_share(grant: &Grant, state: &State) -> Result<(), ApiError> {
     let limits = state.limits();
     let limit = open_limit * u64::from(limits.max_rounds) / u64::from(limits.max_open_rounds.max(1));
     let own = || state.live_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
-    let open = own().filter(|round| matches!(round.phase(), Phase::Open | Phase::Sealed(_)));
+    let open = state.unfinished_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
     for (are_open, count, limit) in [(true, open.count(), open_limit), (false, own().count(), limit)] {
         if count as u64 >= limit {
             return Err(ApiError::GrantShareExceeded { are_open, limit, rounds: patterns([grant]) });
@@ -338,16 +332,16 @@ fn check_share(grant: &Grant, state: &State) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Fails if a round needs more memory than a grant has left.
-fn check_memory(grant: &Grant, state: &State, id: &RoundId, bytes: impl FnOnce() -> u64) -> Result<(), ApiError> {
+/// Fails if a round needs more bytes than the quota of a grant has left.
+fn check_quota(grant: &Grant, state: &State, id: &RoundId, bytes: impl FnOnce() -> u64) -> Result<(), ApiError> {
     let Some(budget) = grant.memory else { return Ok(()) };
     let bytes = bytes();
     let own = state.live_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
-    let limit = own.fold(budget, |left, round| left.saturating_sub(round.reserved_bytes()));
+    let limit = own.fold(budget, |left, round| left.saturating_sub(state.charge_of(round)));
     if limit >= bytes {
         return Ok(());
     }
-    Err(ApiError::GrantBudgetExceeded { id: id.clone(), bytes, limit, share: budget, rounds: patterns([grant]) })
+    Err(ApiError::GrantBudgetExceeded { id: id.clone(), bytes, limit, rounds: patterns([grant]) })
 }
 
 /// The patterns of rounds in these grants, as a list.

@@ -284,8 +284,10 @@ async fn set_limits(member: Member, request: v1::SetLimitsRequest) -> Result<v1:
         return Err(ApiError::field("limits", "a limit is named twice"));
     }
     member.read_index().await?;
-    let current = member.consensus.state().limits().clone();
-    let changed = current.with(&changes)?;
+    let (current, changed) = {
+        let state = member.consensus.state();
+        (state.limits().clone(), state.limits_with(&changes)?)
+    };
     if changed != current && !request.dry_run {
         member.propose(Command::SetLimits { changes: changes.clone() }).await?;
         tracing::info!(?changes, "changed the limits of rounds");

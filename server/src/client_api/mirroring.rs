@@ -38,17 +38,17 @@ impl Mirroring for MirroringService {
         }
         let refusals = rounds.iter().filter_map(|pattern| caller.check_pattern(pattern).err());
         let refusals = refusals.map(|refusal| refusal.to_string()).collect();
+        let chosen = Rights { rounds: Some(rounds), ..Rights::of(Role::Mirror) };
         member.read_index().await?;
         let (ready, revoked, founding): (Vec<_>, _, _) = {
             let state = member.consensus.state();
             let is_listed = |round: &Round| round.record.part_of.is_none() && !round.awaits_manifest();
             let ready = state.live_rounds().filter(|round| round.ready().is_some() && is_listed(round));
+            let ready = ready.filter(|round| chosen.cover_round(round.id().as_str()) && caller.may_see(round.id()));
             let ready = ready.map(|round| (round.id().clone(), round.spec().downloads, catalogue_entry(&state, round)));
             (ready.collect(), state.revoked().clone(), Founding::of(&state))
         };
-        let chosen = Rights { rounds: Some(rounds), ..Rights::of(Role::Mirror) };
-        let rounds = ready.into_iter().filter(|(id, ..)| chosen.cover_round(id.as_str()) && caller.may_see(id));
-        let rounds = rounds.map(|(id, downloads, mut entry)| {
+        let rounds = ready.into_iter().map(|(id, downloads, mut entry)| {
             entry.for_nodes_only |= downloads == Downloads::Forbidden && !caller.is_mirror_of(&id);
             entry
         });

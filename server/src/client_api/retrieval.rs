@@ -9,7 +9,7 @@ mod series;
 use std::{io, iter, mem, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::{StreamExt, stream, stream::BoxStream};
+use futures::{Stream, StreamExt, stream, stream::BoxStream};
 use pool::{PoolError, PoolSettings, QueryPool};
 use queue::{Bounds, Origin, QueueFull};
 use silhouette_proto::{
@@ -27,13 +27,13 @@ use super::{
 use crate::{
     access::Caller,
     consensus::ReadyRound,
-    encoding::{FilePart, HeldRound, RoundFile, Table},
+    encoding::{FilePart, HeldRound, LoadedRound, RoundFile, TableShape},
     error::{ApiError, RoundName},
     ids::{MemberId, RoundId, RoundUid},
     limits::CallerInfo,
     mirror::{MirroredRound, OldLists},
     node::{Member, NodeHandle},
-    state::{Downloads, Phase, State},
+    state::{AgreedEncoding, Downloads, Phase, Round, State},
 };
 
 /// How long a call waits for a Ready round that this node does not hold yet. Workers ask as soon as a round is Ready, and
@@ -43,6 +43,9 @@ const HOLD_WAIT: Duration = Duration::from_millis(20);
 /// How long a download waits for its round to become Ready, if it asks to. It counts towards the limit on downloads
 /// meanwhile. Compared with a longer wait, a watch costs little.
 const READY_WAIT: Duration = Duration::from_millis(250);
+
+/// How long a query waits for its table to be loaded. Clients abandon an attempt after five seconds.
+const LOAD_WAIT: Duration = Duration::from_secs(3);
 
 /// More further queries than any plan allows in a call.
 const TOO_MANY_FOR_A_CALL: usize = 64;
@@ -55,7 +58,7 @@ const ANONYMOUS_PART_BYTES: usize = 64 << 10;
 #[derive(Clone)]
 pub struct RetrievalService {
     node: NodeHandle,
-    pool: Arc<QueryPool<HeldRound>>,
+    pool: Arc<QueryPool<LoadedRound>>,
 }
 
 impl RetrievalService {
@@ -80,17 +83,41 @@ impl RetrievalService {
     fn parts(
         &self,
         caller: &Caller,
-        round: &ServableRound<Arc<HeldRound>>,
+        round: &ServableRound,
         file: RoundFile,
         offset: u64,
-    ) -> Result<impl Iterator<Item = Result<FilePart, ApiError>> + Send + use<>, ApiError> {
+    ) -> Result<impl Stream<Item = Result<FilePart, ApiError>> + Send + use<>, ApiError> {
         let id = round.ready.id.clone();
         let mut part_bytes = self.node.settings().configuration.retrieval.part_bytes;
         if caller.is_anonymous() && matches!(file, RoundFile::Encoding) {
             part_bytes = part_bytes.min(ANONYMOUS_PART_BYTES);
         }
-        let parts = round.held.parts(file, offset, part_bytes)?;
+        let parts = match &round.copy {
+            Some(copy) => stream::iter(copy.parts(file, offset, part_bytes)?).left_stream(),
+            None => self.node.member()?.encodings.parts(&round.held, file, offset, part_bytes)?.right_stream(),
+        };
         Ok(parts.map(move |part| part.ok_or_else(|| ApiError::RoundNotHeld { id: id.clone(), holders: Vec::new() })))
+    }
+
+    /// The tables that answer a query about the `first` round and its further parts. A node may have to load them.
+    async fn tables(
+        &self,
+        first: ServableRound,
+        further_parts: Vec<ServableRound>,
+    ) -> Result<Vec<Arc<LoadedRound>>, ApiError> {
+        let (uid, id) = (first.ready.uid, first.ready.id.clone());
+        let rounds = iter::once(first).chain(further_parts);
+        if self.node.mirror().is_some() {
+            return Ok(rounds.filter_map(|round| round.copy).collect());
+        }
+        let (member, held) = (self.node.member()?, rounds.map(|round| round.held).collect::<Vec<_>>());
+        if let Ok(Some(tables)) = timeout(LOAD_WAIT, member.encodings.tables(&held)).await {
+            return Ok(tables);
+        }
+        let state = member.consensus.state();
+        let agreed = state.live_round(uid).and_then(Round::ready);
+        let holders = agreed.map_or_default(|agreed| other_holders(&state, agreed, member.consensus.member_id()));
+        Err(ApiError::RoundNotHeld { id, holders })
     }
 
     /// The round that a request for a shape names, and whether it is a list that may be old.
@@ -98,7 +125,7 @@ impl RetrievalService {
         &self,
         caller: &Caller,
         request: &v1::GetShapeRequest,
-    ) -> Result<(ServableRound<Arc<HeldRound>>, bool), ApiError> {
+    ) -> Result<(ServableRound, bool), ApiError> {
         let name = match &request.round {
             Some(get_shape_request::Round::Series(series)) => {
                 let series = series.parse::<RoundId>().map_err(|error| ApiError::field("series", error.to_string()))?;
@@ -115,12 +142,7 @@ impl RetrievalService {
         Ok((self.round(caller, &name, OldLists::Refused).await?, false))
     }
 
-    async fn round(
-        &self,
-        caller: &Caller,
-        name: &RoundName,
-        old_lists: OldLists,
-    ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+    async fn round(&self, caller: &Caller, name: &RoundName, old_lists: OldLists) -> Result<ServableRound, ApiError> {
         match self.node.mirror() {
             Some(mirror) => mirror.round(caller, name, old_lists).await.map(ServableRound::from),
             None => servable_round(&self.node.member()?, caller, name).await,
@@ -142,11 +164,11 @@ impl RetrievalService {
         caller: &Caller,
         uid: &str,
         encoding: &[u8],
-    ) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+    ) -> Result<ServableRound, ApiError> {
         let query = RoundQuery::read(uid, encoding)?;
         // The caller has chosen the round by its description, which has any mark.
         let round = self.round(caller, &RoundName::Uid(query.uid), OldLists::Accepted).await?;
-        if round.held.encoding_digest() == query.encoding {
+        if round.held.files.encoding == query.encoding {
             Ok(round)
         } else {
             Err(ApiError::EncodingMismatch { id: round.ready.id })
@@ -158,7 +180,7 @@ impl RetrievalService {
         &self,
         caller: &Caller,
         uid: &str,
-    ) -> Result<(ServableRound<Arc<HeldRound>>, v1::DownloadEncodingResponse), ApiError> {
+    ) -> Result<(ServableRound, v1::DownloadEncodingResponse), ApiError> {
         let (member, uid) = (self.node.member()?, validate::uid(uid)?);
         hold_within(&member, uid, READY_WAIT).await;
         let found = servable_round(&member, caller, &RoundName::Uid(uid)).await?;
@@ -191,16 +213,12 @@ fn too_many_queries(QueueFull { setting, limit, backlog }: QueueFull) -> ApiErro
 }
 
 /// Finds a Ready round that this node holds. Only if there is none does it wait for the state's lock, to find out why.
-async fn servable_round(
-    member: &Member,
-    caller: &Caller,
-    name: &RoundName,
-) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+async fn servable_round(member: &Member, caller: &Caller, name: &RoundName) -> Result<ServableRound, ApiError> {
     if let Some(ready) =
         member.consensus.ready_round(name).filter(|ready| caller.may_look_up(&ready.id, ready.is_for_list))
         && let Some(held) = member.encodings.get(ready.uid)
     {
-        return Ok(ServableRound { ready, held });
+        return Ok(ServableRound { ready, held, copy: None });
     }
     let find = || {
         let state = member.consensus.state();
@@ -230,7 +248,7 @@ async fn servable_round(
 
 /// Whether this node holds a round within this time.
 async fn hold_within(member: &Member, uid: RoundUid, time_limit: Duration) -> bool {
-    timeout(time_limit, member.encodings.held().wait_for(|held| held.contains(&uid))).await.is_ok()
+    timeout(time_limit, member.encodings.until_held(uid)).await.is_ok()
 }
 
 #[tonic::async_trait]
@@ -267,11 +285,11 @@ impl Retrieval for RetrievalService {
         for part in self.further_parts(&caller, &round, further_parts).await? {
             hints.push(self.parts(&caller, &part, RoundFile::Hint, 0)?);
         }
-        let messages = hints.into_iter().flatten().map(|part| {
+        let messages = stream::iter(hints).flatten().map(|part| {
             let FilePart { bytes, total_bytes } = part?;
             Ok(v1::GetHintResponse { part: bytes, total_bytes })
         });
-        Ok(Response::new(stream::iter(messages).boxed()))
+        Ok(Response::new(messages.boxed()))
     }
 
     async fn query(&self, request: Request<v1::QueryRequest>) -> Result<Response<v1::QueryResponse>, Status> {
@@ -284,11 +302,10 @@ impl Retrieval for RetrievalService {
         let round = self.round_with_encoding(&caller, &round_uid, &encoding_digest).await?;
         let further_parts = self.further_parts(&caller, &round, further_parts).await?;
         parts::check_alike(&round, &further_parts)?;
-        let plan = &round.table()?.plan;
+        let plan = round.table()?.plan;
         let (expected, most) = (plan.query_bytes(), plan.queries_per_call_to(1 + further_parts.len()));
         let shape = Some(round.shape_for(&caller));
-        let ServableRound { ready: ReadyRound { id, .. }, held } = round;
-        let matrices: Vec<_> = iter::once(held).chain(further_parts.into_iter().map(|part| part.held)).collect();
+        let id = round.ready.id.clone();
         if further_queries.len() >= most {
             let sentence = format!("a call may have at most {most} queries about this round");
             return Err(ApiError::field("further_queries", sentence).into());
@@ -300,6 +317,7 @@ impl Retrieval for RetrievalService {
         if found != expected {
             return Err(malformed.into());
         }
+        let matrices = self.tables(round, further_parts).await?;
         let answers = self.pool.answer(origin, &matrices, &queries).await.map_err(|why| match why {
             PoolError::Malformed => malformed,
             PoolError::Full(full) => too_many_queries(full),
@@ -308,7 +326,7 @@ impl Retrieval for RetrievalService {
         let mut answers = answers.into_iter().map(Bytes::from);
         let answer = answers.next().unwrap_or_default();
         let further_answers = answers.by_ref().take(queries.len() - 1).collect();
-        let answers_of = |part: &Arc<HeldRound>| v1::PartAnswers {
+        let answers_of = |part: &Arc<LoadedRound>| v1::PartAnswers {
             encoding_digest: part.encoding_digest().0.to_vec().into(),
             answers: answers.by_ref().take(queries.len()).collect(),
         };
@@ -341,33 +359,34 @@ impl Retrieval for RetrievalService {
             let FilePart { bytes, total_bytes } = part?;
             Ok(v1::DownloadEncodingResponse { part: bytes, total_bytes, ..mem::take(&mut description) })
         });
-        Ok(Response::new(stream::iter(messages).boxed()))
+        Ok(Response::new(messages.boxed()))
     }
 }
 
 /// A round that this node can serve.
-#[derive(Debug)]
-struct ServableRound<T> {
+struct ServableRound {
     ready: ReadyRound,
-    held: T,
+    held: Arc<HeldRound>,
+    /// A mirror has no files, and keeps its rounds in memory.
+    copy: Option<Arc<LoadedRound>>,
 }
 
-impl From<MirroredRound> for ServableRound<Arc<HeldRound>> {
+impl From<MirroredRound> for ServableRound {
     fn from(MirroredRound { ready, held }: MirroredRound) -> Self {
-        Self { ready, held }
+        Self { ready, held: Arc::new(held.held()), copy: Some(held) }
     }
 }
 
-impl ServableRound<Arc<HeldRound>> {
-    /// What answers queries; a refusal if the round is plain.
-    fn table(&self) -> Result<&Table, ApiError> {
-        self.held.table().ok_or_else(|| ApiError::RoundPlain { id: self.ready.id.clone() })
+impl ServableRound {
+    /// The shape of its table; a refusal if the round is plain.
+    fn table(&self) -> Result<&TableShape, ApiError> {
+        self.held.table.as_ref().ok_or_else(|| ApiError::RoundPlain { id: self.ready.id.clone() })
     }
 
     /// Fails unless the caller may download the round if its spec allows that.
     fn check_downloader(&self, caller: &Caller) -> Result<(), ApiError> {
         let id = &self.ready.id;
-        let why = if self.held.table().is_none() && !caller.may_see_pairs(id) {
+        let why = if self.held.table.is_none() && !caller.may_see_pairs(id) {
             let who = if caller.is_mirror_of(id) { "a mirror" } else { "the public" };
             format!("{who} may not download a plain round")
         } else if caller.may_download(id) {
@@ -390,12 +409,12 @@ impl ServableRound<Arc<HeldRound>> {
 }
 
 /// Looks up a round in `state`, and its encoding on `member` with `held`.
-fn find_servable<T>(
+fn find_servable(
     state: &State,
     member: MemberId,
     name: &RoundName,
-    held: impl FnOnce(RoundUid) -> Option<T>,
-) -> Result<ServableRound<T>, ApiError> {
+    held: impl FnOnce(RoundUid) -> Option<Arc<HeldRound>>,
+) -> Result<ServableRound, ApiError> {
     let round = find_round(state, name)?;
     let id = round.id().clone();
     let agreed = match round.phase() {
@@ -406,11 +425,15 @@ fn find_servable<T>(
         }
     };
     let Some(held) = held(round.uid()) else {
-        let others = agreed.held_by.iter().filter(|holder| **holder != member);
-        let holders = others.filter_map(|holder| state.client_address(*holder)).collect();
-        return Err(ApiError::RoundNotHeld { id, holders });
+        return Err(ApiError::RoundNotHeld { id, holders: other_holders(state, agreed, member) });
     };
-    Ok(ServableRound { ready: ReadyRound::of(round), held })
+    Ok(ServableRound { ready: ReadyRound::of(round), held, copy: None })
+}
+
+/// The client addresses of the members that hold an encoding, except for `member`.
+fn other_holders(state: &State, agreed: &AgreedEncoding, member: MemberId) -> Vec<String> {
+    let others = agreed.held_by.iter().filter(|holder| **holder != member);
+    others.filter_map(|holder| state.client_address(*holder)).collect()
 }
 
 #[cfg(test)]
@@ -433,8 +456,10 @@ mod tests {
 
     const MEMBER: MemberId = MemberId(1);
 
-    fn find_in(scenario: &Scenario, name: &RoundName, held: Option<u8>) -> Result<ServableRound<u8>, ApiError> {
-        find_servable(&scenario.state, MEMBER, name, |_| held)
+    /// Looks for a round on a member that holds every one.
+    fn find_in(scenario: &Scenario, name: &RoundName) -> Result<ReadyRound, ApiError> {
+        find_servable(&scenario.state, MEMBER, name, |_| Some(Arc::new(fixture::round(1).held())))
+            .map(|round| round.ready)
     }
 
     #[test]
@@ -443,9 +468,7 @@ mod tests {
         let uid = scenario.open(1);
         let names = [RoundName::Uid(uid), RoundName::Id("r1".parse().expect("an id"))];
         let reasons = |scenario: &Scenario| {
-            names
-                .clone()
-                .map(|name| find_in(scenario, &name, Some(7)).map(|round| round.held).map_err(|no| no.reason()))
+            names.clone().map(|name| find_in(scenario, &name).map(drop).map_err(|no| no.reason()))
         };
         assert_eq!(reasons(&scenario), [Err(Reason::RoundNotReady); 2]);
         scenario.seal(uid);
@@ -453,10 +476,10 @@ mod tests {
 
         let uid = scenario.open(2);
         scenario.ready(uid);
-        let round = find_in(&scenario, &RoundName::Uid(uid), Some(7)).expect("it is served");
-        assert_eq!((round.held, round.ready.expected_lookups, round.ready.downloads), (7, 6, Downloads::Allowed));
+        let round = find_in(&scenario, &RoundName::Uid(uid)).expect("it is served");
+        assert_eq!((round.expected_lookups, round.downloads), (6, Downloads::Allowed));
         scenario.apply(Command::DeleteRound { uid });
-        let gone = find_in(&scenario, &RoundName::Uid(uid), Some(7)).expect_err("it is deleted");
+        let gone = find_in(&scenario, &RoundName::Uid(uid)).expect_err("it is deleted");
         assert_eq!(gone.reason(), Reason::RoundNotFound);
     }
 
@@ -468,7 +491,7 @@ mod tests {
         let encodings = Encodings::start(consensus.clone(), fixture::settings()).expect("started");
         consensus.propose(start(1)).await.expect("started");
         sealing::seal(&consensus, uid(1), 0).await.expect("sealed");
-        encodings.held().wait_for(|held| held.contains(&uid(1))).await.expect("it is held");
+        encodings.until_held(uid(1)).await;
         // Its tasks would wait for the state.
         encodings.clone().stop().await;
         let member = Member { consensus, encodings };
@@ -495,7 +518,7 @@ mod tests {
         scenario.ready(uid);
         let id: RoundId = "r1".parse().expect("an id");
         let holders = |member| {
-            find_servable(&scenario.state, member, &RoundName::Uid(uid), |_| None::<u8>).expect_err("not held")
+            find_servable(&scenario.state, member, &RoundName::Uid(uid), |_| None).map(drop).expect_err("not held")
         };
         let none = Vec::new();
         assert_eq!(
@@ -511,7 +534,7 @@ mod tests {
         let mut scenario = Scenario::new();
         let why = "its deadline passed".to_owned();
         let uid = scenario.failed(1, UploadId([1; 16]), &why);
-        let refused = find_in(&scenario, &RoundName::Uid(uid), None).expect_err("it failed");
+        let refused = find_in(&scenario, &RoundName::Uid(uid)).expect_err("it failed");
         assert_eq!(refused, ApiError::RoundFailed { id: "r1".parse().expect("an id"), why });
     }
 }

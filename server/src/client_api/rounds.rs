@@ -3,11 +3,10 @@
 mod admission;
 mod batch;
 mod comparison;
-mod growth;
-mod line;
 mod manifest;
-mod memory_advice;
+mod migration;
 mod publish;
+mod room;
 mod start;
 mod upload;
 mod watch;
@@ -52,8 +51,7 @@ pub struct RoundsService {
 impl RoundsService {
     pub fn new(node: NodeHandle) -> Self {
         let forwarder = Arc::new(Forwarder::new(&node));
-        let starts = Starts::new(&node.settings().configuration.limits);
-        Self { node, forwarder, starts }
+        Self { node, forwarder, starts: Starts::new() }
     }
 
     /// The caller of a request about this round. Fails if its role may not call the method.
@@ -194,10 +192,7 @@ async fn seal(
     let uid = uid(&request.round_uid)?;
     let decide = |state: &State| {
         caller.check_round(state, &RoundName::Uid(uid))?;
-        // Otherwise the round would lack the pairs of a worker only because memory was short.
-        if let Some(round) = state.live_round(uid).filter(|round| starts.line.is_waiting_to_grow(round)) {
-            return Err(ApiError::Temporary(Box::new(ApiError::InLine { id: round.id().clone() })));
-        }
+        starts.waiting_to_grow.check_none(state, uid)?;
         is_open(state, uid)
     };
     if member.decide_write(decide, |is_open| *is_open).await? {

@@ -47,7 +47,7 @@ impl Scenario {
     pub(crate) fn apply(&mut self, command: Command) -> Reply {
         self.index += 1;
         let entry = Entry { time: ClusterTime(self.index), command };
-        self.state.apply(LogIndex(self.index), entry).reply.expect("it is accepted")
+        self.state.apply(LogIndex(self.index), entry, |_| None).reply.expect("it is accepted")
     }
 
     /// An open round; its uid repeats `byte`.

@@ -80,7 +80,9 @@ impl StartRequest {
     /// Reads the request for a round that is to be started now.
     pub(crate) fn for_new_round(request: &v1::StartRoundRequest, state: &State) -> Result<Self, ApiError> {
         let mut start = Self::read(request, state.limits())?;
-        if !state.marks_rounds() {
+        if state.marks_rounds() {
+            start.spec.ceiling = state.ceiling();
+        } else {
             if start.spec.row_type.is_some() {
                 return Err(ApiError::RowTypeNeedsUpgrade);
             }

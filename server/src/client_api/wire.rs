@@ -7,7 +7,7 @@ use silhouette_proto::v1::{self, round_spec};
 
 use crate::{
     consensus::ReadyRound,
-    encoding::{HeldRound, Table},
+    encoding::{HeldRound, TableShape},
     ids::{ClusterTime, MemberId, Term, WorkerName},
     state::{
         EncodingProgress, ExpectedWorkers, LATEST_VERSION, Limits, MemberAction, MemberRecord, MemberState, Phase,
@@ -165,7 +165,7 @@ pub(super) fn round_in_brief(state: &State, round: &Round) -> v1::Round {
         manifest: round.record.manifest.clone().unwrap_or_default(),
         part_uids: round.record.parts.iter().map(ToString::to_string).collect(),
         is_part: round.record.part_of.is_some(),
-        reserved_bytes: round.reserved_bytes(),
+        reserved_bytes: state.charge_of(round),
     }
 }
 
@@ -295,15 +295,15 @@ pub(super) fn shape(ready: &ReadyRound, held: &HeldRound) -> v1::Shape {
             okvs::ValueLayout::Variable { max_bytes } => v1::shape::ValueLength::MaxValueBytes(max_bytes),
             okvs::ValueLayout::Fixed { bytes } => v1::shape::ValueLength::FixedValueBytes(bytes),
         }),
-        encoding_digest: held.encoding_digest().0.to_vec().into(),
+        encoding_digest: held.files.encoding.0.to_vec().into(),
         downloads: v1::Downloads::from(ready.downloads).into(),
-        encoding_bytes: held.encoding_bytes() as u64,
+        encoding_bytes: held.encoding_bytes,
         value_type: value_type(ready.value_type).into(),
         row_type: ready.row_type.map(Into::into),
         plain: true,
         ..v1::Shape::default()
     };
-    let Some(Table { plan, parameters, .. }) = held.table() else { return plain };
+    let Some(TableShape { plan, parameters }) = &held.table else { return plain };
     let (shape, lwe) = (plan.shape(), plan.lwe());
     v1::Shape {
         capacity: shape.capacity(),
@@ -316,7 +316,7 @@ pub(super) fn shape(ready: &ReadyRound, held: &HeldRound) -> v1::Shape {
         answer_bits: lwe.answer_bits(),
         hash_seed: parameters.hash_seed().as_bytes().to_vec().into(),
         attempt: parameters.attempt().into(),
-        hint_digest: held.hint_digest().0.to_vec().into(),
+        hint_digest: held.files.hint.0.to_vec().into(),
         expected_lookups: ready.expected_lookups,
         hint_bytes: plan.hint_bytes(),
         absent_keys: absent_keys(shape.rows()).into(),

@@ -11,6 +11,7 @@ use super::{
     origin::{Assignment, Origin},
     yaml,
 };
+use crate::state::Limits;
 
 /// Where each value of a configuration came from.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -133,7 +134,11 @@ impl<'a> Layers<'a> {
         }
     }
 
-    pub(super) fn finish(self) -> EffectiveConfiguration {
+    pub(super) fn finish(mut self) -> EffectiveConfiguration {
+        if *self.effective.origins.of("rounds.max_open_rounds") == Origin::Default {
+            let limits = &mut self.effective.configuration.rounds;
+            limits.max_open_rounds = Limits::open_rounds_for(limits.max_rounds).max(1);
+        }
         self.effective
     }
 }

@@ -171,8 +171,8 @@ impl Default for UpgradeSection {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Default)]
 #[serde(default, deny_unknown_fields)]
 pub struct MemorySection {
-    /// Memory available to rounds, in bytes. The cluster admits only rounds that fit on the member with the smallest
-    /// budget. Default: 70 % of the cgroup's memory limit, or of the machine's memory.
+    /// Memory available to rounds, in bytes. A round must fit into the smallest budget of any voter, beside the lists in
+    /// service; what is left caches tables. Default: 70 % of the cgroup's memory limit, or of the machine's memory.
     pub budget_bytes: Option<u64>,
 }
 

@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use raft::prelude::{Entry, HardState, SnapshotMetadata};
@@ -22,8 +23,8 @@ use super::{
 };
 use crate::{
     ids::{LogIndex, ProposalId, RoundUid, WorkerName},
-    state::{ApplyResult, Command, Effect, MemberState, Rejection, Reply, State},
-    storage::{Fault, StateBatch, StorageError, changes_configuration},
+    state::{self, ApplyResult, ChunkKey, Command, Effect, MemberState, Rejection, Reply, State},
+    storage::{Fault, StateBatch, StorageError, TolerantReader, changes_configuration},
     transport::Roster,
 };
 
@@ -70,14 +71,12 @@ impl ApplyThread {
             match task {
                 Task::Apply(entries) => self.apply(entries)?,
                 Task::Install { state, metadata, hard_state, done } => {
-                    match self.install(*state, metadata, hard_state.as_ref()) {
-                        Ok(previous) => {
-                            // The raft thread takes entries again meanwhile, so the leader need not keep its log for long.
-                            drop(done.send(Ok(())));
-                            self.build_indexes(previous)?;
-                        }
-                        Err(error) => drop(done.send(Err(error))),
-                    }
+                    // The previous state is freed after the answer.
+                    let installed = self.install(*state, metadata, hard_state.as_ref());
+                    let (previous, result) =
+                        installed.map_or_else(|error| (None, Err(error)), |state| (Some(state), Ok(())));
+                    done.send(result).ok();
+                    drop(previous);
                 }
                 Task::Prepare => self.prepare()?,
                 Task::Destroy(rounds) => self.destroy(&rounds)?,
@@ -122,9 +121,7 @@ impl ApplyThread {
                 let started_round =
                     if let Command::StartRound { uid, .. } = &command.command { Some(*uid) } else { None };
                 let kind = command.command.kind();
-                let prepared = self.while_indexing(|state| state.prepare(command));
-                let applied = shared.state.write().apply_prepared(index, prepared);
-                let applied = applied.finish();
+                let applied = self.apply_command(index, command, &changed.chunks)?;
                 shared.counts.count(kind, applied.reply.is_ok());
                 // Logged on every member: index and term identify an entry across members.
                 tracing::debug!(index = index.0, term = entry.term, command = kind, "applied");
@@ -140,6 +137,11 @@ impl ApplyThread {
         changed.save(&state, &mut batch)?;
         batch.write(&state, &self.applied)?;
         shared.ready_rounds.update(&state, changed.whole.iter().copied());
+        changed
+            .whole
+            .iter()
+            .filter(|uid| state.index_bytes(**uid).is_none())
+            .for_each(|uid| shared.indexes.forget(*uid));
         if changed.has_revoked {
             shared.revoked.send_replace(Arc::clone(state.revoked()));
         }
@@ -167,12 +169,43 @@ impl ApplyThread {
         changed.publications.keys().for_each(|uid| signals.publication(*uid));
     }
 
-    /// Does work on the key indexes. This is the only thread that writes the state, so its read lock delays no reader.
-    fn while_indexing<T>(&self, work: impl FnOnce(&State) -> T) -> T {
-        self.shared.indexing.store(true, Ordering::Relaxed);
-        let result = work(&self.shared.state.read());
-        self.shared.indexing.store(false, Ordering::Relaxed);
-        result
+    /// Applies one command. `unwritten` are the chunks that earlier entries of the batch have stored. The batch cannot be written
+    /// first, since the applied index is already this entry's.
+    fn apply_command(
+        &self,
+        index: LogIndex,
+        entry: state::Entry,
+        unwritten: &BTreeMap<ChunkKey, Bytes>,
+    ) -> Result<ApplyResult, StorageError> {
+        let Shared { store, state, member, indexing, indexes, .. } = &*self.shared;
+        let (round, begun, mut reader) = (entry.command.indexed_round(), Instant::now(), TolerantReader::of(store));
+        let is_evicted = |uid| state.read().index_bytes(uid).is_none();
+        let (was_evicted, mut has_read) = (round.is_some_and(is_evicted), false);
+        indexing.store(true, Ordering::Relaxed);
+        // This is the only thread that writes the state, so its read lock delays no reader.
+        let prepared = state.read().prepare(entry, |key| {
+            has_read = true;
+            unwritten.get(key).cloned().or_else(|| reader.read(key))
+        });
+        indexing.store(false, Ordering::Relaxed);
+        if was_evicted && has_read {
+            indexes.misses.add(begun.elapsed());
+        }
+        // Without its chunks, this member may decide otherwise than the others. So it stops or is fenced before anyone learns how.
+        if let Some(damage) = reader.finish(prepared.damage())? {
+            fence_unless_alone(store, is_only_voter(&state.read(), *member), damage);
+        }
+        let applied = state.write().apply_prepared(index, prepared);
+        if let Some(uid) = round {
+            let state = state.read();
+            match state.index_bytes(uid) {
+                Some(bytes) => {
+                    indexes.record_use(uid, bytes, Instant::now()).into_iter().for_each(|uid| state.evict_index(uid));
+                }
+                None => indexes.forget(uid),
+            }
+        }
+        Ok(applied.finish())
     }
 
     /// Publishes the applied index, notifies the raft thread, and only then answers calls. This way a caller's next
@@ -218,21 +251,12 @@ impl ApplyThread {
             previous
         };
         self.shared.installing.store(false, Ordering::SeqCst);
+        self.shared.indexes.clear();
         if destroyed {
             self.shared.keys_destroyed.send_modify(|count| *count += 1);
         }
         self.members_changed()?;
         Ok(previous)
-    }
-
-    /// Builds the key indexes of a state that was just installed.
-    fn build_indexes(&self, previous: State) -> Result<(), StorageError> {
-        let Shared { store, state, member, .. } = &*self.shared;
-        if let Some(damage) = self.while_indexing(|state| store.build_indexes(state, previous))? {
-            let alone = is_only_voter(&state.read(), *member);
-            fence_unless_alone(store, alone, damage);
-        }
-        Ok(())
     }
 
     fn prepare(&self) -> Result<(), StorageError> {
@@ -299,6 +323,8 @@ struct BatchChanges {
     whole: BTreeSet<RoundUid>,
     /// The workers whose publications have changed.
     publications: BTreeMap<RoundUid, BTreeSet<WorkerName>>,
+    /// The new chunks, which cannot be read from the disk yet.
+    chunks: BTreeMap<ChunkKey, Bytes>,
     shredded: Vec<RoundUid>,
     has_revoked: bool,
 }
@@ -307,7 +333,10 @@ impl BatchChanges {
     /// Adds the writes of an entry's effect to the batch, or records them for [`BatchChanges::save`].
     fn record(&mut self, effect: Effect, entry: &Entry, batch: &mut StateBatch<'_>) -> Result<(), StorageError> {
         match effect {
-            Effect::PutChunk { key, pairs } => batch.put_chunk_of(entry, &key, &pairs)?,
+            Effect::PutChunk { key, pairs } => {
+                batch.put_chunk_of(entry, &key, &pairs)?;
+                self.chunks.insert(key, pairs);
+            }
             Effect::DropChunks { keys } => keys.iter().for_each(|key| batch.delete_chunk(key)),
             Effect::SaveRound { uid } => self.whole.extend([uid]),
             Effect::SavePublication { uid, worker } => self.publications.entry(uid).or_default().extend([worker]),

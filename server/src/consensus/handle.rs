@@ -23,9 +23,10 @@ use super::{
     waiting::Call,
 };
 use crate::{
+    cache_misses::Misses,
     error::{ApiError, RoundName},
     ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid},
-    state::{ChunkKey, Command, Entry, MembershipChange, Reply, RevokedEntries, State},
+    state::{ChunkKey, Command, Entry, MembershipChange, Reply, RevokedEntries, Round, State},
     storage::{Fault, StorageError, Store, fence::Fence},
     transport::Transport,
 };
@@ -88,11 +89,11 @@ impl Consensus {
             return Err(ProposeError::UpgradePending { members: self.upgrade_blockers().lock().clone() });
         }
         if matches!(command, Command::StartRound { .. } | Command::AppendChunk { .. } | Command::Publish { .. })
-            && self.check_disks().is_err()
+            && self.check_disks(&self.state(), 1).is_err()
         {
             // A leader that has been replaced has outdated reports about the disks. Confirmations bring new ones.
             self.read_index().await?;
-            self.check_disks()?;
+            self.check_disks(&self.state(), 1)?;
         }
         let permit = match &command {
             Command::AppendChunk { uid, worker, pairs, .. } | Command::Publish { uid, worker, pairs, .. } => {
@@ -478,22 +479,29 @@ impl Consensus {
         Ok(())
     }
 
-    /// Refuses commands that add data, unless a majority of voters has free disk space. The remaining space is reserved
-    /// for deleting rounds.
-    fn check_disks(&self) -> Result<(), ProposeError> {
-        let mut full = self.transport().full_disks();
-        if self.store().nearly_full().load(Ordering::Relaxed) {
-            full.insert(self.member_id());
-        }
-        if full.is_empty() {
-            return Ok(());
-        }
-        let state = self.state();
+    /// Refuses more data, unless the disks of a majority of voters can take this many bytes before they are nearly full. The
+    /// remaining space is reserved for deleting rounds.
+    pub(crate) fn check_disks(&self, state: &State, bytes: u64) -> Result<(), ProposeError> {
+        let own = self.store().spare_bytes().load(Ordering::Relaxed);
+        let has_room =
+            |voter| bytes <= if voter == self.member_id() { own } else { self.transport().spare_disk_bytes(voter) };
         let raft = &state.configuration().raft;
-        if raft.has_majority(|voter| !full.contains(&voter)) {
+        if raft.has_majority(has_room) {
             return Ok(());
         }
-        Err(ProposeError::DiskFull { members: full.into_iter().filter(|member| raft.is_voter(*member)).collect() })
+        let voters = raft.voters.union(&raft.outgoing_voters).copied();
+        Err(ProposeError::DiskFull { members: voters.filter(|voter| !has_room(*voter)).collect() })
+    }
+
+    /// Waits until there is room for the key index of a round that is about to get a chunk, but at most for `time_limit`.
+    pub(crate) async fn wait_for_index(&self, uid: RoundUid, time_limit: Duration) {
+        let bytes = self.state().live_round(uid).map_or(0, Round::expected_index_bytes);
+        self.inner.shared.indexes.wait_for_room(uid, bytes, time_limit).await;
+    }
+
+    /// How often an evicted key index had to be built again.
+    pub(crate) fn index_misses(&self) -> Misses {
+        self.inner.shared.indexes.misses.get()
     }
 
     fn not_leader(&self) -> ProposeError {

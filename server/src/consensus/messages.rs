@@ -19,6 +19,7 @@ use super::{
     AppliedCounts, RaftStatus,
     backpressure::Backlog,
     clock::LeaderClock,
+    index_cache::IndexCache,
     ready_rounds::ReadyRounds,
     round_signals::RoundSignals,
     snapshots::{FetchedSnapshot, Snapshots},
@@ -52,6 +53,7 @@ pub(super) struct Shared {
     pub(super) installing: AtomicBool,
     /// Set while the apply thread works on key indexes, which takes seconds in a large round.
     pub(super) indexing: AtomicBool,
+    pub(super) indexes: IndexCache,
     /// Cancelled once the raft thread has ended: nothing more will be applied.
     pub(super) stopped: CancellationToken,
 }

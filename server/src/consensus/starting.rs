@@ -29,6 +29,7 @@ use super::{
     backpressure::{Backlog, ByteBudget},
     clock::LeaderClock,
     handle::{HandleState, INBOUND_BYTES, fence_unless_alone, is_only_voter},
+    index_cache::IndexCache,
     log::{ProposalIds, RaftStorage},
     messages::{Input, Inputs, Shared},
     raft_logger,
@@ -108,7 +109,7 @@ impl Consensus {
     ) -> Result<Self, StorageError> {
         let ids = ProposalIds::draw()?;
         let (bulk, election_timeout) = (ByteBudget::new(settings.bulk_bytes), settings.election_timeout());
-        transport.share_disk_state(Arc::clone(store.nearly_full()));
+        transport.share_disk_state(Arc::clone(store.spare_bytes()));
         let (inputs, input_queue) = mpsc::channel();
         let threads = start_threads(store, settings, network, objection, &ids, inputs.clone(), input_queue)?;
         let inner = HandleState {
@@ -155,6 +156,7 @@ impl Shared {
             keys_destroyed: watch::Sender::new(0),
             installing: AtomicBool::new(false),
             indexing: AtomicBool::new(false),
+            indexes: IndexCache::new(settings.index_bytes),
             stopped: CancellationToken::new(),
         }
     }

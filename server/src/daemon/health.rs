@@ -39,7 +39,7 @@ impl HealthReports {
     /// Updates all statuses. `Rounds` needs a leader, `Retrieval` at least one round; they do not depend on each other.
     pub(crate) async fn update(&mut self, observation: &Observation, ready: bool, knows_leader: bool) {
         let serves = !observation.draining && observation.disk_fault.is_none() && observation.fence.is_none();
-        let held = serves && observation.rounds.values().any(|round| round.held);
+        let held = serves && observation.held_rounds > 0;
         let administers = !matches!(observation.membership, Membership::Starting);
         self.report([ready, serves && knows_leader, held, administers]).await;
     }

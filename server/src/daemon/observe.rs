@@ -18,8 +18,8 @@ use crate::{
     ids::{LogIndex, MemberId},
     mirror::Mirror,
     node::{Lifecycle, Member, NodeHandle},
-    readiness::{Confirmation, Membership, Observation, Readiness, ServedRound, Verdict},
-    state::RaftConfiguration,
+    readiness::{Absence, Confirmation, Membership, Observation, Readiness, Verdict},
+    state::{PhaseName, RaftConfiguration},
     storage::{Identity, StorageError},
 };
 
@@ -160,11 +160,13 @@ impl NodeHandle {
 }
 
 fn observe_member(Member { consensus, encodings }: &Member, confirmation: Option<Confirmation>) -> Observation {
-    let held = encodings.held().borrow().clone();
-    let (votes, rounds) = {
+    let (votes, ready_rounds, missing) = {
         let state = consensus.state();
-        (state.configuration().raft.is_voter(consensus.member_id()), ServedRound::all(&state, &held))
+        let votes = state.configuration().raft.is_voter(consensus.member_id());
+        (votes, state.count_rounds(PhaseName::Ready), encodings.missing(&state))
     };
+    let damaged = encodings.degraded().borrow().clone();
+    let absence = |uid| (uid, if damaged.contains_key(&uid) { Absence::Damaged } else { Absence::Pending });
     let removed = matches!(consensus.store().identity(), Identity::Member { removed: true, .. });
     let status = consensus.status();
     let status = status.borrow();
@@ -178,7 +180,9 @@ fn observe_member(Member { consensus, encodings }: &Member, confirmation: Option
         commit: status.commit,
         applied: status.applied,
         confirmation,
-        rounds,
+        ready_rounds,
+        held_rounds: encodings.held_count(),
+        missing_rounds: missing.into_iter().map(absence).collect(),
         load_obstacle: encodings.obstacle(),
         disk_fault: status.storage_fault.clone(),
         fence: consensus.fence().map(ToString::to_string),
@@ -194,7 +198,9 @@ fn without_member(membership: Membership) -> Observation {
         commit: LogIndex(0),
         applied: LogIndex(0),
         confirmation: None,
-        rounds: BTreeMap::new(),
+        ready_rounds: 0,
+        held_rounds: 0,
+        missing_rounds: BTreeMap::new(),
         load_obstacle: None,
         disk_fault: None,
         fence: None,

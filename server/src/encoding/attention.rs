@@ -2,66 +2,60 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::held::FileDigests;
 use crate::{
-    ids::{Digest, LogIndex, MemberId, RoundUid},
-    state::{EncodingOutcome, Round, State},
+    ids::{LogIndex, MemberId, RoundUid},
+    state::{Phase, Round, State},
 };
 
-/// Digests of a round's two files.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct FileDigests {
-    pub(super) encoding: Digest,
-    pub(super) hint: Digest,
-}
-
-impl FileDigests {
-    /// Returns the files of an outcome, unless it failed.
-    pub(super) fn of(outcome: EncodingOutcome) -> Option<Self> {
-        match outcome {
-            EncodingOutcome::Encoded { encoding, hint, .. } => Some(Self { encoding, hint }),
-            EncodingOutcome::Failed => None,
-        }
-    }
-
-    pub(super) fn digests(self) -> [Digest; 2] {
-        [self.encoding, self.hint]
-    }
-}
-
-/// Follows the rounds of the state from change to change. Each live round is either watched or settled.
+/// Follows the rounds of the state from change to change. Each live round is watched, settled or dormant.
 #[derive(Debug, Default)]
 pub(super) struct Attention {
     /// The latest revision of any round that has been seen.
-    revision: LogIndex,
+    pub(super) revision: LogIndex,
     pub(super) watched: BTreeSet<RoundUid>,
     /// Held rounds for which there is nothing to do until they change, with their files.
     pub(super) settled: BTreeMap<RoundUid, FileDigests>,
+    /// Open and Failed rounds, which have no encoding.
+    dormant: BTreeSet<RoundUid>,
     /// Shredded rounds for which the state lacks this member's report that their key is destroyed. Ended rounds do
     /// not count: no call shows their reports, and a new member would send one for each round of the last day.
     pub(super) undestroyed: BTreeSet<RoundUid>,
     /// The files of rounds that are no longer settled, until the reconciler takes them.
     pub(super) unsettled_files: Vec<FileDigests>,
-    /// Rounds that have ended, until the reconciler takes them.
+    /// Rounds that have ended or failed, until the reconciler takes them.
     pub(super) ended: Vec<RoundUid>,
+    /// Whether the lists in service may have changed, until the reconciler resets it.
+    pub(super) have_lists_changed: bool,
 }
 
 impl Attention {
     /// Watches the rounds that have changed, and forgets those that have ended.
     pub(super) fn follow(&mut self, state: &State, member: MemberId) {
         for round in state.rounds_changed_after(self.revision) {
+            let uid = round.uid();
             self.revision = round.record.revision;
-            self.wake(round.uid());
-            if !round.is_ended() {
-                self.undestroyed.insert(round.uid());
-                self.watched.insert(round.uid());
+            self.have_lists_changed |= round.is_for_list();
+            self.wake(uid);
+            self.dormant.remove(&uid);
+            match round.phase() {
+                Phase::Sealed(_) | Phase::Ready(_) => self.watched.extend([uid]),
+                Phase::Open | Phase::Failed { .. } => {
+                    self.ended.extend(self.watched.take(&uid));
+                    self.dormant.insert(uid);
+                }
+                Phase::Ended { .. } => continue,
             }
+            self.undestroyed.insert(uid);
         }
         self.forget_ended(state);
         // A round can leave the state without a last change that is seen here, for example with a snapshot.
-        if self.watched.len() + self.settled.len() != state.live_round_count() {
+        if self.watched.len() + self.settled.len() + self.dormant.len() != state.live_round_count() {
             self.wake_all();
             self.forget_ended(state);
+            self.dormant.retain(|uid| state.live_round(*uid).is_some());
         }
+        self.have_lists_changed |= !self.ended.is_empty();
         let is_undestroyed = |round: &Round| round.is_shredded() && !round.is_destroyed_by(member);
         self.undestroyed.retain(|uid| state.live_round(*uid).is_some_and(is_undestroyed));
     }
@@ -94,7 +88,7 @@ impl Attention {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{client_api::scenario::Scenario, state::Command};
+    use crate::{client_api::scenario::Scenario, ids::Digest, state::Command};
 
     const MEMBER: MemberId = MemberId(1);
     const FILES: FileDigests = FileDigests { encoding: Digest([1; 32]), hint: Digest([2; 32]) };
@@ -109,11 +103,12 @@ mod tests {
     }
 
     #[test]
-    fn a_settled_round_is_not_watched_until_it_changes() {
+    fn open_and_settled_rounds_are_not_watched_until_they_change() {
         let (mut scenario, mut attention, uid) = with_a_settled_round();
         let other = scenario.open(2);
         attention.follow(&scenario.state, MEMBER);
-        assert_eq!(attention.watched, [other].into());
+        assert_eq!(attention.watched, [].into());
+        scenario.seal(other);
         scenario.apply(Command::Shred { uid });
         attention.follow(&scenario.state, MEMBER);
         assert_eq!((attention.watched, attention.undestroyed), ([uid, other].into(), [uid].into()));

@@ -10,15 +10,19 @@ use std::{
     time::Instant,
 };
 
+use tokio::sync::oneshot;
+
 use super::{
-    EncodingSettings, HeldRound,
+    EncodingSettings, LoadedRound,
+    permit::Permit,
+    pool::Pool,
     recipe::Recipe,
     work::{Lane, SealingId},
 };
 use crate::{
     consensus::Consensus,
     ids::RoundUid,
-    state::{EncodingOutcome, State},
+    state::{EncodingOutcome, Round, State},
     storage::StorageError,
 };
 
@@ -36,7 +40,8 @@ pub(super) enum EncoderError {
 /// The result of an encode: the outcome to report, and the round to hold if the majority reports the same.
 pub(super) struct EncodeResult {
     pub(super) outcome: EncodingOutcome,
-    pub(super) round: Option<Arc<HeldRound>>,
+    /// With the permit for its memory.
+    pub(super) round: Option<(Arc<LoadedRound>, Permit)>,
 }
 
 impl EncodeResult {
@@ -46,7 +51,7 @@ impl EncodeResult {
     }
 }
 
-type Task = Box<dyn FnOnce() + Send>;
+pub(super) type Task = Box<dyn FnOnce() + Send>;
 
 /// A thread for each lane, from the lane's first round until this is dropped. Unlike the threads of the runtime, they do not
 /// delay the end of the process.
@@ -54,8 +59,8 @@ type Task = Box<dyn FnOnce() + Send>;
 pub(super) struct EncoderThreads(BTreeMap<Lane, mpsc::Sender<Task>>);
 
 impl EncoderThreads {
-    /// Passes a task to the lane's thread, which outlives the task's panic. Fails if the thread cannot be started.
-    pub(super) fn run(&mut self, lane: Lane, task: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    /// Returns the queue of the lane's thread, which outlives a task's panic. Fails if the thread cannot be started.
+    pub(super) fn of(&mut self, lane: Lane) -> io::Result<mpsc::Sender<Task>> {
         let thread = match self.0.entry(lane) {
             Entry::Occupied(thread) => thread.into_mut(),
             Entry::Vacant(place) => {
@@ -65,14 +70,33 @@ impl EncoderThreads {
                 place.insert(sender)
             }
         };
-        thread.send(Box::new(task)).expect("the thread runs for as long as its sender exists");
-        Ok(())
+        Ok(thread.clone())
     }
 }
 
+/// Waits for the memory to encode a sealed round, and then encodes it on `thread`.
+pub(super) async fn encode_in_turn(
+    sealing @ (uid, _): SealingId,
+    thread: mpsc::Sender<Task>,
+    pool: Arc<Pool>,
+    consensus: Consensus,
+    settings: EncodingSettings,
+) -> Result<EncodeResult, EncoderError> {
+    let bytes = consensus.state().live_round(uid).map(Round::encoding_memory_bytes).ok_or(EncoderError::Obsolete)?;
+    // The reconciler begins no round that exceeds the budget.
+    let permit = pool.acquire(bytes).await.map_err(|_| EncoderError::Obsolete)?;
+    let (done, result) = oneshot::channel();
+    // The receiver is gone if the member has stopped.
+    let task = move || drop(done.send(encode(sealing, permit, &consensus, &settings)));
+    thread.send(Box::new(task)).expect("the thread runs for as long as its sender exists");
+    // If the thread panicked, it would panic again: report that this member cannot encode the round.
+    result.await.unwrap_or_else(|_| Ok(EncodeResult::failed()))
+}
+
 /// Encodes a sealed round.
-pub(super) fn encode(
+fn encode(
     (uid, reseal): SealingId,
+    mut permit: Permit,
     consensus: &Consensus,
     settings: &EncodingSettings,
 ) -> Result<EncodeResult, EncoderError> {
@@ -84,10 +108,13 @@ pub(super) fn encode(
     let pairs = recipe.gather(&buffers, |keys| consensus.chunks(keys.to_vec()), threads)?;
     let input = recipe.input_digest(&buffers, &pairs, threads);
     let result = if recipe.is_plain() {
-        recipe.hold_plain(&pairs)
+        let round = recipe.hold_plain(&pairs);
+        drop(pairs);
+        drop(buffers);
+        round
     } else {
         let table = recipe.encode(&pairs, threads);
-        // The matrix takes the place of the pairs in memory. The reservation of a hashed round relies on that.
+        // The matrix takes the place of the pairs in memory. The permit of a hashed round relies on that.
         drop(pairs);
         drop(buffers);
         table.and_then(|table| recipe.hold(&table, threads))
@@ -101,7 +128,8 @@ pub(super) fn encode(
     };
     (settings.observe_encode)(begun.elapsed());
     let outcome = EncodingOutcome::Encoded { input, encoding: round.encoding_digest(), hint: round.hint_digest() };
-    Ok(EncodeResult { outcome, round: Some(Arc::new(round)) })
+    permit.shrink_to(round.memory_bytes());
+    Ok(EncodeResult { outcome, round: Some((Arc::new(round), permit)) })
 }
 
 /// Number of threads for one encode: the configured number, up to the limit that admission assumes.
@@ -123,8 +151,9 @@ mod tests {
         let (mut threads, (sender, ids)) = (EncoderThreads::default(), mpsc::channel());
         let [first, other, second] = [Lane::Small, Lane::Large, Lane::Small].map(|lane| {
             let sender = sender.clone();
-            threads.run(lane, || std::panic::resume_unwind(Box::new(()))).expect("a thread");
-            threads.run(lane, move || sender.send(thread::current().id()).expect("sent")).expect("a thread");
+            let queue = threads.of(lane).expect("a thread");
+            queue.send(Box::new(|| std::panic::resume_unwind(Box::new(())))).expect("sent");
+            queue.send(Box::new(move || sender.send(thread::current().id()).expect("sent"))).expect("sent");
             ids.recv().expect("the task has run")
         });
         assert!(first == second && first != other);

@@ -1,35 +1,28 @@
 //! Obtains Ready rounds that this member does not have: from disk, or else from other members, newest first.
 //!
 //! Files are fetched in parts. If a source fails, the received parts are kept and the next source continues from there.
-//! The complete file is checked against the agreed digests. If they differ, the whole file is fetched again, starting
-//! with another source.
+//! The complete file is checked against the agreed digest. If that differs, the whole file is fetched again, starting with
+//! another source. A file is gathered in memory: its key follows the agreed digest, so writing other bytes would reuse a nonce.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io::ErrorKind,
-    num::NonZeroUsize,
-    ops::RangeInclusive,
-    sync::Arc,
-    time::Duration,
-};
+use std::{io::ErrorKind, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
-use silhouette_pir::hint_digest;
+use silhouette_pir::{hint_digest, okvs::file_hasher};
 use silhouette_proto::v1::{EncodingFile, FetchEncodingRequest};
 use tokio::{
     sync::{mpsc, watch},
     task::{JoinError, spawn_blocking},
-    time::{Instant, sleep_until, timeout},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 use tonic::Status;
 
 use super::{
-    DamagedPart, EncodingSettings, HeldRound,
-    attention::FileDigests,
     damage::DamageTracker,
-    encoder,
     files::EncodingFiles,
-    held::{Format, RoundFile},
+    held::{FileDigests, Format, HeldRound, MismatchError, RoundFile, check_digest},
+    inspection::{Inspection, StoredFiles},
+    loader::Loader,
+    pool::ExceedsBudget,
     work::MissingRound,
 };
 use crate::{
@@ -59,7 +52,12 @@ enum FetchError {
     Sources { file: &'static str, last: Status },
     /// The received files are not the agreed ones.
     #[error(transparent)]
-    Mismatch(#[from] super::held::MismatchError),
+    Mismatch(#[from] MismatchError),
+    /// The files were written, and are gone again.
+    #[error("the fetched files cannot be read back")]
+    Unreadable,
+    #[error(transparent)]
+    Memory(#[from] ExceedsBudget),
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// Reading or checking the files was interrupted.
@@ -69,7 +67,7 @@ enum FetchError {
 
 /// The result of looking for a missing round.
 pub(super) enum Arrival {
-    Held(Arc<HeldRound>),
+    Held(Box<HeldRound>),
     /// The round is not on disk. It is being fetched, which may take a while.
     NotOnDisk(RoundUid),
 }
@@ -77,23 +75,15 @@ pub(super) enum Arrival {
 /// Obtains missing rounds.
 pub(super) struct Fetcher {
     consensus: Consensus,
-    files: Arc<EncodingFiles>,
+    loader: Arc<Loader>,
     damages: Arc<DamageTracker>,
-    settings: EncodingSettings,
-    /// The received parts of incomplete files.
-    partial: BTreeMap<Digest, BytesMut>,
     /// Number of failures so far; it rotates the order of sources.
     failures: usize,
 }
 
 impl Fetcher {
-    pub(super) fn new(
-        consensus: Consensus,
-        files: Arc<EncodingFiles>,
-        damages: Arc<DamageTracker>,
-        settings: EncodingSettings,
-    ) -> Self {
-        Self { consensus, files, damages, settings, partial: BTreeMap::new(), failures: 0 }
+    pub(super) fn new(consensus: Consensus, loader: Arc<Loader>, damages: Arc<DamageTracker>) -> Self {
+        Self { consensus, loader, damages, failures: 0 }
     }
 
     /// Obtains the rounds in `missing`, whenever the list changes, and sends them to `arrived`.
@@ -101,15 +91,12 @@ impl Fetcher {
         let mut pause = FIRST_PAUSE;
         loop {
             let list = missing.borrow_and_update().clone();
-            let digests: BTreeSet<Digest> =
-                list.iter().flat_map(|missing| [missing.agreed.encoding, missing.agreed.hint]).collect();
-            self.partial.retain(|digest, _| digests.contains(digest));
             let mut failed = false;
             for round in list {
                 let uid = round.uid;
                 match self.obtain(round, &arrived).await {
                     Ok(round) => {
-                        if arrived.send(Arrival::Held(Arc::new(round))).await.is_err() {
+                        if arrived.send(Arrival::Held(Box::new(round))).await.is_err() {
                             return;
                         }
                     }
@@ -133,74 +120,131 @@ impl Fetcher {
         }
     }
 
-    async fn obtain(
-        &mut self,
-        missing: MissingRound,
-        arrived: &mpsc::Sender<Arrival>,
-    ) -> Result<HeldRound, FetchError> {
+    async fn obtain(&self, missing: MissingRound, arrived: &mpsc::Sender<Arrival>) -> Result<HeldRound, FetchError> {
         let MissingRound { uid, agreed, mut sources } = missing;
-        let (format, limit) = agreed_format(&self.consensus.state(), uid, agreed).ok_or(FetchError::Obsolete)?;
-        let threads = encoder::threads(&self.settings, limit);
-        let (files, damages) = (Arc::clone(&self.files), Arc::clone(&self.damages));
-        let stored = spawn_blocking(move || load(&files, &damages, uid, &format, agreed, threads));
-        match stored.await? {
+        let format = agreed_format(&self.consensus.state(), uid, agreed).ok_or(FetchError::Obsolete)?;
+        // The list may be out of date, and this member may have encoded the round since.
+        if self.loader.registry.get(uid).is_some() {
+            return Err(FetchError::Obsolete);
+        }
+        match self.find_on_disk(uid, format, agreed).await {
             Ok(Some(round)) => return Ok(round),
             Ok(None) => arrived.send(Arrival::NotOnDisk(uid)).await.map_err(|_| FetchError::Obsolete)?,
             // The round is not lost. But another member's copy can replace a file that belongs to another user.
-            Err(StorageError::File { source, .. }) if source.kind() == ErrorKind::PermissionDenied => {}
-            Err(error) => return Err(error.into()),
+            Err(FetchError::Storage(StorageError::File { source, .. }))
+                if source.kind() == ErrorKind::PermissionDenied => {}
+            Err(error) => return Err(error),
         }
         let turn = self.failures.checked_rem(sources.len()).unwrap_or(0);
         sources.rotate_left(turn);
-        let encoding = self
-            .fetch(uid, &sources, EncodingFile::Encoding, agreed.encoding, format.sizes(RoundFile::Encoding))
-            .await?;
-        // If no member sends the hint, it is computed: that takes longer but needs no other member.
-        let hint = self.fetch(uid, &sources, EncodingFile::Hint, agreed.hint, format.sizes(RoundFile::Hint)).await.ok();
-        self.forget(agreed);
-        let files = Arc::clone(&self.files);
-        let checked = spawn_blocking(move || {
-            let round = HeldRound::read(uid, &format, (encoding, agreed.encoding), (hint, agreed.hint), threads)?;
-            files.write_rounds(&[&round])?;
-            Ok::<_, FetchError>(round)
-        });
-        let round = checked.await??;
-        // After a power cut, files are kept only if the stored state names them.
-        self.consensus.sync_state().await?;
+        self.fetch_files(uid, &sources, &format, agreed).await?;
+        let round = self.find_on_disk(uid, format, agreed).await?.ok_or(FetchError::Unreadable)?;
         tracing::info!(%uid, "fetched the encoding");
         Ok(round)
     }
 
-    /// Drops the received parts of these files.
-    fn forget(&mut self, files: FileDigests) {
-        self.partial.remove(&files.encoding);
-        self.partial.remove(&files.hint);
+    /// Returns a round if its encoding is on disk, and makes sure that it stays there. Computes its hint if that is missing.
+    async fn find_on_disk(
+        &self,
+        uid: RoundUid,
+        format: Format,
+        agreed: FileDigests,
+    ) -> Result<Option<HeldRound>, FetchError> {
+        let held = match self.inspect(uid, move |inspection| inspection.find(&format, agreed)).await? {
+            StoredFiles::Both(held) => held,
+            StoredFiles::NoEncoding => return Ok(None),
+            StoredFiles::OnlyEncoding(held) => {
+                let threads = self.loader.threads;
+                let _permit = self.loader.pool.acquire(held.loading_bytes(threads)).await?;
+                let restored = self.inspect(uid, move |inspection| inspection.restore_hint(&held, threads)).await?;
+                let Some(table) = restored else { return Ok(None) };
+                table.held()
+            }
+        };
+        self.inspect(uid, |inspection| inspection.files.sync_names()).await?;
+        // After a power cut, files are kept only if the stored state names them.
+        self.consensus.sync_state().await?;
+        Ok(Some(held))
     }
 
-    /// Fetches a file with one of these sizes, from one source after another.
+    async fn inspect<T: Send + 'static>(
+        &self,
+        uid: RoundUid,
+        work: impl FnOnce(Inspection<'_>) -> Result<T, StorageError> + Send + 'static,
+    ) -> Result<T, FetchError> {
+        let (files, damages) = (Arc::clone(&self.loader.files), Arc::clone(&self.damages));
+        Ok(spawn_blocking(move || work(Inspection { files: &files, damages: &damages, uid })).await??)
+    }
+
+    /// Fetches, checks and writes the encoding, and the hint if any member sends it.
+    async fn fetch_files(
+        &self,
+        uid: RoundUid,
+        sources: &[MemberId],
+        format: &Format,
+        agreed: FileDigests,
+    ) -> Result<(), FetchError> {
+        // Ask first whether any source has the round, or one that is lost would evict tables at every attempt.
+        let shares = self.loader.pool.shares();
+        if !shares.is_small(format.max_bytes()) {
+            let nothing = 0..=0;
+            self.fetch(uid, sources, EncodingFile::Encoding, agreed.encoding, nothing).await?;
+        }
+        let _permit = self.loader.pool.acquire(format.max_bytes()).await?;
+        let encoding = self
+            .fetch(uid, sources, EncodingFile::Encoding, agreed.encoding, format.sizes(RoundFile::Encoding))
+            .await?;
+        // If no member sends the hint, it is computed: that takes longer but needs no other member.
+        let hint = self.fetch(uid, sources, EncodingFile::Hint, agreed.hint, format.sizes(RoundFile::Hint)).await.ok();
+        let files = Arc::clone(&self.loader.files);
+        spawn_blocking(move || store(&files, uid, agreed, &encoding, hint.as_deref())).await?
+    }
+
+    /// Fetches a file with one of these sizes, from one source after another, for as long as any of them sends more.
     async fn fetch(
-        &mut self,
+        &self,
         uid: RoundUid,
         sources: &[MemberId],
         file: EncodingFile,
         digest: Digest,
         sizes: RangeInclusive<u64>,
     ) -> Result<Bytes, FetchError> {
-        let mut last = Status::unavailable("there is no other member to ask");
-        let partial = self.partial.entry(digest).or_default();
-        for source in sources {
-            let Some(peer) = self.consensus.transport().bulk(*source) else { continue };
-            match fetch_rest(peer, uid, file, digest, &sizes, partial).await {
-                Ok(()) => return Ok(std::mem::take(partial).freeze()),
-                Err(status) => {
-                    tracing::debug!(%uid, %source, %status, "could not fetch a file from this member");
-                    last = status;
+        let (mut partial, mut last) = (BytesMut::new(), Status::unavailable("there is no other member to ask"));
+        loop {
+            let received = partial.len();
+            for source in sources {
+                let Some(peer) = self.consensus.transport().bulk(*source) else { continue };
+                match fetch_rest(peer, uid, file, digest, &sizes, &mut partial).await {
+                    Ok(()) => return Ok(partial.freeze()),
+                    Err(status) => {
+                        tracing::debug!(%uid, %source, %status, "could not fetch a file from this member");
+                        last = status;
+                    }
                 }
             }
+            if partial.len() == received {
+                let file = if file == EncodingFile::Hint { "hint" } else { "encoding" };
+                return Err(FetchError::Sources { file, last });
+            }
+            sleep(FIRST_PAUSE).await;
         }
-        let file = if file == EncodingFile::Hint { "hint" } else { "encoding" };
-        Err(FetchError::Sources { file, last })
     }
+}
+
+/// Checks fetched files against the agreed digests, and writes them.
+fn store(
+    files: &EncodingFiles,
+    uid: RoundUid,
+    agreed: FileDigests,
+    encoding: &[u8],
+    hint: Option<&[u8]>,
+) -> Result<(), FetchError> {
+    check_digest("encoding", Digest(*file_hasher().update(encoding).finalize().as_bytes()), agreed.encoding)?;
+    if let Some(hint) = hint {
+        check_digest("hint", Digest(hint_digest(hint)), agreed.hint)?;
+        files.write(uid, agreed.hint, &[hint])?;
+    }
+    Ok(files.write(uid, agreed.encoding, &[encoding])?)
 }
 
 /// Fetches the missing rest of a file from one source.
@@ -236,80 +280,12 @@ async fn fetch_rest(
     Ok(())
 }
 
-/// Returns the format of a Ready round and the cluster's limit of threads; `None` if the round is gone or has other files
-/// by now.
-pub(super) fn agreed_format(state: &State, uid: RoundUid, agreed: FileDigests) -> Option<(Format, u32)> {
+/// Returns the format of a Ready round; `None` if the round is gone or has other files by now.
+pub(super) fn agreed_format(state: &State, uid: RoundUid, agreed: FileDigests) -> Option<Format> {
     let round = state.live_round(uid)?;
     let ready = round.ready().filter(|ready| ready.encoding == agreed.encoding && ready.hint == agreed.hint)?;
     let plan = ready.parameters.plan(round.spec()).ok()?;
-    Some((ready.parameters.plain_bytes.map_or(Format::Table(plan), Format::Plain), state.limits().encoding_threads))
-}
-
-/// Loads a round if its encoding is stored. Truncated or altered files are set aside. The round must then be fetched,
-/// unless only the hint is damaged, which is computed again.
-pub(super) fn load(
-    files: &EncodingFiles,
-    damages: &DamageTracker,
-    uid: RoundUid,
-    format: &Format,
-    agreed: FileDigests,
-    threads: NonZeroUsize,
-) -> Result<Option<HeldRound>, StorageError> {
-    let loaded = read_round(files, damages, uid, format, agreed, threads);
-    damages.set_obstacle(uid, loaded.as_ref().err());
-    loaded
-}
-
-fn read_round(
-    files: &EncodingFiles,
-    damages: &DamageTracker,
-    uid: RoundUid,
-    format: &Format,
-    agreed: FileDigests,
-    threads: NonZeroUsize,
-) -> Result<Option<HeldRound>, StorageError> {
-    let Some(encoding) = read_or_set_aside(files, damages, uid, (agreed.encoding, DamagedPart::EncodingFile), threads)?
-    else {
-        return Ok(None);
-    };
-    let mut hint = read_or_set_aside(files, damages, uid, (agreed.hint, DamagedPart::HintFile), threads)?;
-    if hint.take_if(|hint| Digest(hint_digest(hint)) != agreed.hint).is_some() {
-        damages.record(uid, DamagedPart::HintFile);
-        files.set_aside(agreed.hint)?;
-    }
-    match HeldRound::read(uid, format, (encoding, agreed.encoding), (hint, agreed.hint), threads) {
-        Ok(round) => {
-            files.write(uid, agreed.hint, &[&round.hint()])?;
-            Ok(Some(round))
-        }
-        Err(error) => {
-            tracing::warn!(%uid, %error, "a stored encoding does not belong to this round");
-            damages.record(uid, DamagedPart::EncodingFile);
-            files.set_aside(agreed.encoding)?;
-            Ok(None)
-        }
-    }
-}
-
-/// Reads the content of a file. A file that cannot be decrypted or has a bad sector is set aside, so that the round is obtained
-/// from elsewhere. After any other error, such as a missing permission, the file is kept.
-fn read_or_set_aside(
-    files: &EncodingFiles,
-    damages: &DamageTracker,
-    uid: RoundUid,
-    (digest, part): (Digest, DamagedPart),
-    threads: NonZeroUsize,
-) -> Result<Option<Bytes>, StorageError> {
-    match files.read(uid, digest, threads) {
-        Ok(content) => Ok(content),
-        Err(error) if error.is_obstacle() => Err(error),
-        Err(error) => {
-            tracing::warn!(%uid, %error, "cannot read a stored file of the round");
-            damages.record(uid, part);
-            files.set_aside(digest)?;
-            Ok(None)
-        }
-    }
+    Some(ready.parameters.plain_bytes.map_or(Format::Table(plan), Format::Plain))
 }
 
 #[cfg(test)]

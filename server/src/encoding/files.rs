@@ -12,6 +12,7 @@ use std::{
     io::{self, Write},
     iter,
     num::NonZeroUsize,
+    ops::Range,
     path::{Path, PathBuf},
     sync::Arc,
     time::SystemTime,
@@ -22,7 +23,7 @@ use parking_lot::RwLock;
 use silhouette_files::{PRIVATE, StagedFile, UNFINISHED};
 
 use super::{
-    HeldRound,
+    LoadedRound,
     stored_file::{Encryptor, StoredFile, erase_plaintext},
 };
 use crate::{
@@ -78,9 +79,9 @@ impl EncodingFiles {
 
     /// Like [`EncodingFiles::write`], for both files of each of these rounds. They share the syncs of their keys and of the
     /// directory. No encoding is ever copied whole.
-    pub(super) fn write_rounds(&self, rounds: &[impl Borrow<HeldRound>]) -> Result<(), StorageError> {
+    pub(super) fn write_rounds(&self, rounds: &[impl Borrow<LoadedRound>]) -> Result<(), StorageError> {
         let rounds = rounds.iter().map(Borrow::borrow);
-        self.keys.ensure_all(rounds.clone().map(HeldRound::uid))?;
+        self.keys.ensure_all(rounds.clone().map(LoadedRound::uid))?;
         for round in rounds {
             let (length, hint) = (round.encoding_bytes(), round.hint());
             let parts =
@@ -148,7 +149,7 @@ impl EncodingFiles {
     }
 
     /// Makes the names of the written files durable. Only then do they count as stored.
-    fn sync_names(&self) -> Result<(), StorageError> {
+    pub(super) fn sync_names(&self) -> Result<(), StorageError> {
         sync_directory(&self.directory).map_err(StorageError::file("sync", &self.directory))?;
         // A file in another directory must not count as stored, or the round's pairs would be erased.
         self.data_directory.check_not_moved()
@@ -161,12 +162,43 @@ impl EncodingFiles {
         digest: Digest,
         threads: NonZeroUsize,
     ) -> Result<Option<Bytes>, StorageError> {
+        self.read_with(uid, digest, |file| file.read_all(threads).map(Bytes::from))
+    }
+
+    /// Reads a range of the file with this digest, which must exist.
+    pub(super) fn read_part(&self, uid: RoundUid, digest: Digest, range: Range<usize>) -> Result<Bytes, StorageError> {
+        let part = self.read_with(uid, digest, |file| file.read_range(range))?;
+        part.ok_or_else(|| StorageError::file("read", self.path(digest))(io::ErrorKind::NotFound.into()))
+    }
+
+    /// Reads up to `bytes` from the start of the file with this digest, and returns them with the length of its content.
+    pub(super) fn read_start(
+        &self,
+        uid: RoundUid,
+        digest: Digest,
+        bytes: usize,
+    ) -> Result<Option<(Bytes, u64)>, StorageError> {
+        self.read_with(uid, digest, |file| Ok((file.read_range(0..bytes.min(file.length() as usize))?, file.length())))
+    }
+
+    /// Returns `None` if there is no such file.
+    fn read_with<T>(
+        &self,
+        uid: RoundUid,
+        digest: Digest,
+        read: impl FnOnce(StoredFile) -> io::Result<T>,
+    ) -> Result<Option<T>, StorageError> {
         let _shared = self.converting.read();
-        match self.open_file(uid, digest).and_then(|file| file.read_all(threads)) {
-            Ok(content) => Ok(Some(content.into())),
+        match self.open_file(uid, digest).and_then(read) {
+            Ok(content) => Ok(Some(content)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(StorageError::file("read", self.path(digest))(error)),
         }
+    }
+
+    /// Whether the disk has room for files of this size.
+    pub(super) fn has_room_for(&self, bytes: u64) -> bool {
+        check_room(&self.directory, bytes).is_ok()
     }
 
     /// Opens the file with this digest, for reading in pieces.

@@ -7,8 +7,8 @@ use silhouette_pir::{
     okvs::{self, CellSeed, HashSeed, ValueLayout},
 };
 
-use super::{EncodingSettings, HeldRound, attention::FileDigests, files::EncodingFiles};
-use crate::{ids::RoundUid, storage::Keyring};
+use super::{EncodingSettings, LoadedRound, files::EncodingFiles, held::FileDigests, loader::Loader, pool::Pool};
+use crate::{ids::RoundUid, memory_shares::MemoryShares, storage::Keyring};
 
 pub(super) const UID: RoundUid = RoundUid([1; 16]);
 
@@ -18,12 +18,19 @@ pub(super) const THREADS: NonZeroUsize = NonZeroUsize::MIN;
 pub(crate) fn settings() -> EncodingSettings {
     EncodingSettings {
         threads: THREADS,
+        memory: MemoryShares { budget_bytes: 8 << 30 },
         part_bytes: 1 << 16,
         rehash_interval: Duration::from_hours(1),
         observe_encode: Arc::new(|_| ()),
         observe_rehash: Arc::new(|| ()),
         observe_damage: Arc::new(|_| ()),
     }
+}
+
+/// A loader with ample memory, for which no round is held yet.
+pub(super) fn loader(files: EncodingFiles) -> Arc<Loader> {
+    let (pool, (suspects, _)) = (Pool::new(settings().memory), tokio::sync::mpsc::channel(1));
+    Arc::new(Loader::new(Arc::new(pool), Arc::new(files), THREADS, suspects))
 }
 
 /// Waits for a condition that is not part of the member's status.
@@ -41,17 +48,21 @@ pub(super) fn plan() -> Plan {
 }
 
 /// Returns a different round for each `seed`.
-pub(crate) fn round(seed: u8) -> HeldRound {
+pub(crate) fn round(seed: u8) -> LoadedRound {
+    round_of(UID, seed)
+}
+
+pub(super) fn round_of(uid: RoundUid, seed: u8) -> LoadedRound {
     let plan = plan();
     let (hash_seed, cell_seed) = (HashSeed::from_bytes([1; 32]), CellSeed::from_bytes([seed; 32]));
     let accept = |encoding: &okvs::Encoding| plan.accepts(encoding, NonZeroUsize::MIN);
     let pairs = [(b"key", [3; 8])];
     let encoding = okvs::encode(&pairs, plan.shape(), &hash_seed, &cell_seed, THREADS, accept).expect("an encoding");
-    HeldRound::make(UID, &plan, &encoding, THREADS).expect("a round")
+    LoadedRound::make(uid, &plan, &encoding, THREADS).expect("a round")
 }
 
 /// Creates a directory with the encrypted files of a round.
-pub(super) fn stored(round: &HeldRound) -> (tempfile::TempDir, EncodingFiles, FileDigests) {
+pub(super) fn stored(round: &LoadedRound) -> (tempfile::TempDir, EncodingFiles, FileDigests) {
     let agreed = FileDigests { encoding: round.encoding_digest(), hint: round.hint_digest() };
     let directory = tempfile::tempdir().expect("a directory");
     let (_, keys) = Keyring::open(&directory.path().join("keys")).expect("the keys open");

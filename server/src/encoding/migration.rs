@@ -17,8 +17,8 @@ use tokio::{
 };
 
 use super::{
-    attention::FileDigests,
     files::{EncodingFiles, digest_of, remove},
+    held::FileDigests,
     stored_file::is_encrypted,
 };
 use crate::{

@@ -13,7 +13,7 @@ use silhouette_pir::{
 use silhouette_proto::{PairDigest, PairSlices, chunk_pairs, chunks_digest, encode_plain, pair_digest, sort_digests};
 use zeroize::{Zeroize, Zeroizing};
 
-use super::held::{HeldRound, MismatchError};
+use super::{held::MismatchError, loaded::LoadedRound};
 use crate::{
     ids::{Digest, RoundUid},
     state::{ChunkKey, EncodingParameters, EncodingPlan, EncodingPlanError, OnConflict, Round, SecretSeed},
@@ -123,15 +123,15 @@ impl Recipe {
     }
 
     /// Sorts the pairs of a plain round into its encoding.
-    pub(super) fn hold_plain(&self, pairs: &Pairs<'_>) -> Result<HeldRound, RecipeError> {
+    pub(super) fn hold_plain(&self, pairs: &Pairs<'_>) -> Result<LoadedRound, RecipeError> {
         let secret = blake3::derive_key("silhouette 0.4 salt of a plain round", self.cell_seed.expose());
         let file = encode_plain(&secret.as_chunks().0[0], pairs.0.clone()).map_err(|_| RecipeError::RepeatedKey)?;
-        Ok(HeldRound::plain(self.uid, file.into()))
+        Ok(LoadedRound::plain(self.uid, file.into()))
     }
 
     /// Builds what answers queries: the encoding as a matrix, and its hint.
-    pub fn hold(&self, encoding: &okvs::Encoding, threads: NonZeroUsize) -> Result<HeldRound, RecipeError> {
-        Ok(HeldRound::make(self.uid, &self.plan, encoding, threads)?)
+    pub fn hold(&self, encoding: &okvs::Encoding, threads: NonZeroUsize) -> Result<LoadedRound, RecipeError> {
+        Ok(LoadedRound::make(self.uid, &self.plan, encoding, threads)?)
     }
 }
 

@@ -8,30 +8,33 @@ use std::{
 
 use futures::{FutureExt as _, future::select_all};
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{mpsc, watch},
     task::{JoinSet, spawn_blocking},
     time::{Instant, sleep_until},
 };
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    DamagedPart, EncodingSettings, HeldRound,
-    attention::{Attention, FileDigests},
+    DamagedPart, EncodingSettings, LoadedRound,
+    attention::Attention,
     damage::DamageTracker,
-    encoder,
-    encoder::{EncodeResult, EncoderError, EncoderThreads},
-    fetcher,
-    fetcher::{Arrival, Fetcher},
-    files::EncodingFiles,
-    held::EncodingRegistry,
+    encoder::{EncodeResult, EncoderError, EncoderThreads, encode_in_turn},
+    eraser::Eraser,
+    fetcher::{Arrival, Fetcher, agreed_format},
+    held::{FileDigests, HeldRound},
+    inspection::{Inspection, StoredFiles},
+    loader::Loader,
     migration::encrypt_stored,
-    rehash::{IntegrityCheck, rehash},
+    permit::Permit,
+    rehash::{IntegrityCheck, check_suspects, rehash},
+    repair::{Repair, repair},
     unstored::UnstoredEncodings,
-    work::{Lane, LocalEncodings, PhaseView, SealingId, View, Work, decide, settled, view},
+    work::{Lane, LocalEncodings, MissingRound, PhaseView, SealingId, View, Work, decide, settled, view},
 };
 use crate::{
     consensus::Consensus,
-    ids::{Digest, LogIndex, RoundUid},
-    state::Round,
+    ids::{Digest, RoundUid},
+    state::{EncodingOutcome, Round},
     storage::{StorageError, fence::Fence},
 };
 
@@ -45,33 +48,38 @@ const SLOW_PASS: Duration = Duration::from_millis(5);
 /// holding a round as soon as it is Ready.
 const PAUSE_FACTOR: u32 = 9;
 
-/// The key of an encoding is destroyed when its round ends. All keys are compared with the state at most this often: a
-/// late encoder or fetcher may create one again.
-const KEY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How many rounds the fetchers may obtain between two passes.
+const ARRIVALS_PER_PASS: usize = 256;
 
-/// An encode in progress.
+/// An encode that is in progress, or waits for memory.
 struct Job {
     sealing: SealingId,
-    result: oneshot::Receiver<Result<EncodeResult, EncoderError>>,
+    result: AbortOnDropHandle<Result<EncodeResult, EncoderError>>,
+}
+
+/// The result of an encode here, for a round that is not held.
+struct OwnResult {
+    reseal: u32,
+    outcome: EncodingOutcome,
+    /// `None` if it has failed.
+    files: Option<HeldRound>,
 }
 
 /// Decides and changes which rounds this member holds. There is one per member.
 pub(super) struct EncodingReconciler {
     consensus: Consensus,
-    files: Arc<EncodingFiles>,
     settings: EncodingSettings,
-    registry: Arc<EncodingRegistry>,
+    /// With the registry, the pool and the files.
+    loader: Arc<Loader>,
     damages: Arc<DamageTracker>,
-    /// Rounds that were encoded here but are not held, with the number of the sealing.
-    results: BTreeMap<RoundUid, (u32, EncodeResult)>,
+    results: BTreeMap<RoundUid, OwnResult>,
     jobs: BTreeMap<Lane, Job>,
     threads: EncoderThreads,
     unstored: UnstoredEncodings,
+    eraser: Eraser,
     /// Ready rounds that were not found on disk.
     not_on_disk: BTreeSet<RoundUid>,
     attention: Attention,
-    /// When the keys of encodings were last compared with the state; `None` if that is due.
-    keys_checked: Option<Instant>,
     /// Earliest time for the next encode.
     pause: Option<Instant>,
     /// The files that were needed at the last pass, and those written since, except for those of settled rounds.
@@ -85,24 +93,22 @@ pub(super) struct EncodingReconciler {
 impl EncodingReconciler {
     pub(super) fn new(
         consensus: Consensus,
-        files: Arc<EncodingFiles>,
-        registry: Arc<EncodingRegistry>,
+        loader: Arc<Loader>,
         damages: Arc<DamageTracker>,
         settings: EncodingSettings,
     ) -> Self {
         Self {
             consensus,
-            files,
             settings,
-            registry,
+            loader,
             damages,
             results: BTreeMap::new(),
             jobs: BTreeMap::new(),
             threads: EncoderThreads::default(),
             unstored: UnstoredEncodings::default(),
+            eraser: Eraser::default(),
             not_on_disk: BTreeSet::new(),
             attention: Attention::default(),
-            keys_checked: None,
             pause: None,
             known_files: BTreeSet::new(),
             known_damaged: BTreeSet::new(),
@@ -110,28 +116,24 @@ impl EncodingReconciler {
         }
     }
 
-    /// Loads the stored encodings of Ready rounds, newest first. Blocks.
-    pub(super) fn load(&mut self) {
-        for missing in self.decide().1.obtain {
-            let Some((format, limit)) = fetcher::agreed_format(&self.consensus.state(), missing.uid, missing.agreed)
-            else {
-                continue;
-            };
-            let threads = encoder::threads(&self.settings, limit);
-            match fetcher::load(&self.files, &self.damages, missing.uid, &format, missing.agreed, threads) {
-                Ok(Some(round)) => self.hold(Arc::new(round)),
-                Ok(None) => drop(self.not_on_disk.insert(missing.uid)),
-                // The error has been logged, and the fetcher tries again.
-                Err(_) => {}
+    /// Holds the Ready rounds whose files are stored, without loading any. Blocks.
+    pub(super) fn hold_stored_rounds(&mut self) {
+        for MissingRound { uid, agreed, .. } in self.decide().1.obtain {
+            let Some(format) = agreed_format(&self.consensus.state(), uid, agreed) else { continue };
+            match (Inspection { files: &self.loader.files, damages: &self.damages, uid }).find(&format, agreed) {
+                Ok(StoredFiles::Both(held)) => self.hold(held, None),
+                Ok(StoredFiles::NoEncoding) => self.not_on_disk.extend([uid]),
+                // The fetcher computes the hint, or tries again. An error has been logged.
+                Ok(StoredFiles::OnlyEncoding(_)) | Err(_) => {}
             }
         }
     }
 
-    /// Runs until the member stops.
-    pub(super) async fn run(mut self) {
+    /// Runs until the member stops. `suspects` are the rounds whose files the loader could not read.
+    pub(super) async fn run(mut self, suspects: mpsc::Receiver<Arc<HeldRound>>) {
         let (due, reports) = watch::channel(Vec::new());
-        let (missing, to_obtain) = watch::channel(Vec::new());
-        let (arrived, mut arrivals) = mpsc::channel(1);
+        let (arrived, mut arrivals) = mpsc::channel(ARRIVALS_PER_PASS);
+        let (found, mut checks) = mpsc::channel(1);
         // Dropping the set ends the helpers, also if this task is aborted.
         let mut helpers = JoinSet::new();
         let consensus = self.consensus.clone();
@@ -140,59 +142,62 @@ impl EncodingReconciler {
             async move { consensus.report(&report).await }
         };
         helpers.spawn(super::reporter::report(send, reports));
-        let (files, damages) = (Arc::clone(&self.files), Arc::clone(&self.damages));
-        let fetcher = Fetcher::new(self.consensus.clone(), files, damages, self.settings.clone());
-        helpers.spawn(fetcher.run(to_obtain, arrived));
-        let (found, mut checks) = mpsc::channel(1);
-        let (registry, files) = (Arc::clone(&self.registry), Arc::clone(&self.files));
+        // Small rounds have a fetcher of their own, so that they never wait for a large one.
+        let [small_missing, large_missing] = [(); 2].map(|()| {
+            let (missing, to_obtain) = watch::channel(Vec::new());
+            let fetcher = Fetcher::new(self.consensus.clone(), Arc::clone(&self.loader), Arc::clone(&self.damages));
+            helpers.spawn(fetcher.run(to_obtain, arrived.clone()));
+            missing
+        });
         let (interval, observe) = (self.settings.rehash_interval, Arc::clone(&self.settings.observe_rehash));
-        helpers.spawn(rehash(registry, files, interval, observe, found));
-        helpers.spawn(encrypt_stored(self.consensus.clone(), Arc::clone(&self.files)));
+        helpers.spawn(rehash(Arc::clone(&self.loader), interval, observe, found.clone()));
+        helpers.spawn(check_suspects(Arc::clone(&self.loader), suspects, found));
+        helpers.spawn(Arc::clone(&self.loader).preload_lists());
+        helpers.spawn(encrypt_stored(self.consensus.clone(), Arc::clone(&self.loader.files)));
         let (mut applied, mut destroyed) = (self.consensus.applied(), self.consensus.keys_destroyed());
+        let (mut waiting, mut obtained) = (self.loader.pool.watch_waiting(), Vec::new());
         loop {
             applied.borrow_and_update();
             destroyed.borrow_and_update();
+            if *waiting.borrow_and_update() > 0 {
+                self.drop_unstorable();
+            }
             let begun = Instant::now();
             let (view, work) = self.hold_agreed_rounds();
-            let encoded = self.encoded_but_not_ready(&view);
-            let may_pause = begun.elapsed() > SLOW_PASS && encoded.is_empty();
-            self.registry.set_encoded(encoded);
+            let is_about_to_hold = self.publish_findings(&view, &work);
+            let may_pause = begun.elapsed() > SLOW_PASS && !is_about_to_hold;
             let not_before = may_pause.then(|| Instant::now() + PAUSE_FACTOR * begun.elapsed());
-            let next_key_check = self.check_keys().await;
             self.set_aside(&work.divergent).await;
-            let next_retry =
-                self.unstored.retain(|sealing| view.rounds.iter().any(|round| (round.uid, round.reseal) == sealing));
-            self.unstored.start_writing(&work.store, &self.files, self.consensus.store().log());
+            let needed: BTreeSet<_> = view.rounds.iter().map(|round| (round.uid, round.reseal)).collect();
+            let next_retry = self.unstored.retain(|sealing| needed.contains(&sealing));
+            self.unstored.start_writing(&work.store, &self.loader.files, self.consensus.store().log());
             self.drop_unneeded(&work).await;
+            self.eraser.start(&self.consensus, &self.loader.files);
             self.settle(&view, &work);
             replace(&due, work.reports);
-            replace(&missing, work.obtain);
+            let (small, large) = work.obtain.into_iter().partition(|missing| self.is_small(missing.uid));
+            replace(&small_missing, small);
+            replace(&large_missing, large);
             if self.pause.is_none() {
                 work.encode.into_iter().for_each(|(lane, sealing)| self.start_encode(lane, sealing));
             }
             tokio::select! {
-                Ok(()) = changed(&mut applied, not_before) => {}
+                Ok(()) = after(not_before, applied.changed()) => {}
                 Ok(()) = destroyed.changed() => {}
-                Some(arrival) = arrivals.recv() => match arrival {
-                    Arrival::Held(round) => {
-                        self.known_files.extend([round.encoding_digest(), round.hint_digest()]);
-                        self.hold_fetched(round);
-                    }
-                    // It may have been encoded here since.
-                    Arrival::NotOnDisk(uid) => self.not_on_disk.extend(self.registry.get(uid).is_none().then_some(uid)),
-                },
+                Ok(()) = waiting.changed() => {}
+                1.. = after(not_before, arrivals.recv_many(&mut obtained, ARRIVALS_PER_PASS)) => {
+                    obtained.drain(..).for_each(|arrival| self.receive(arrival));
+                }
                 Some(check) = checks.recv() => self.repair(check).await,
                 (sealing, result) = encode_finished(&mut self.jobs) => self.finish_encode(sealing, result),
                 written = self.unstored.written() => {
                     for (round, result) in written {
-                        self.finish_storing(&round, result);
+                        self.finish_storing(round, result);
                     }
                 }
+                () = self.eraser.finished() => {}
                 () = reached(self.pause) => self.pause = None,
                 () = reached(next_retry) => {}
-                () = reached(next_key_check) => {}
-                // All channels are closed, so the member has stopped.
-                else => return,
             }
         }
     }
@@ -203,29 +208,59 @@ impl EncodingReconciler {
         let view = {
             let state = self.consensus.state();
             self.attention.follow(&state, member);
+            self.loader.pool.set_round_count(state.live_round_count());
             if fenced {
                 self.attention.wake_all();
             }
-            view(&state, self.consensus.applied_index(), &self.attention, member, fenced, has_key)
+            view(
+                &state,
+                self.consensus.applied_index(),
+                &self.attention,
+                (member, self.settings.memory),
+                fenced,
+                has_key,
+            )
         };
-        let files =
-            |round: Arc<HeldRound>| FileDigests { encoding: round.encoding_digest(), hint: round.hint_digest() };
-        let held = view.rounds.iter().filter_map(|round| Some((round.uid, files(self.registry.get(round.uid)?))));
+        let held = view.rounds.iter().filter_map(|round| Some((round.uid, self.loader.registry.get(round.uid)?.files)));
         let local = LocalEncodings {
-            results: self.results.iter().map(|(uid, (reseal, result))| (*uid, (*reseal, result.outcome))).collect(),
+            results: self.results.iter().map(|(uid, result)| (*uid, (result.reseal, result.outcome))).collect(),
             held: held.collect(),
             not_on_disk: self.not_on_disk.clone(),
             encoding: self.jobs.iter().map(|(lane, job)| (*lane, job.sealing)).collect(),
             unstored: self.unstored.sealings().collect(),
+            postponed: self.unstored.postponed(&self.loader.files).collect(),
+            is_memory_awaited: self.loader.pool.is_awaited(),
         };
         let work = decide(&view, &local);
         (view, work)
     }
 
-    fn encoded_but_not_ready(&self, view: &View) -> BTreeSet<RoundUid> {
-        let sealed = view.rounds.iter().filter(|round| matches!(round.phase, PhaseView::Sealed { .. }));
-        let is_encoded = |uid: &RoundUid| self.results.get(uid).is_some_and(|(_, result)| result.round.is_some());
-        sealed.map(|round| round.uid).filter(is_encoded).collect()
+    /// Tells calls, readiness and the loader what this pass has found. Returns whether a round is about to be held.
+    fn publish_findings(&mut self, view: &View, work: &Work) -> bool {
+        let lists = std::mem::take(&mut self.attention.have_lists_changed).then(|| {
+            let state = self.consensus.state();
+            state.rounds_in_service().chain(state.rounds_awaiting_manifest()).map(Round::uid).collect::<Vec<_>>()
+        });
+        let (sealed, ready): (Vec<_>, Vec<_>) =
+            view.rounds.iter().partition(|round| matches!(round.phase, PhaseView::Sealed { .. }));
+        let is_encoded = |uid: &RoundUid| self.results.get(uid).is_some_and(|result| result.files.is_some());
+        let mut findings = self.loader.registry.findings.write();
+        findings.revision = self.attention.revision;
+        findings.encoded = sealed.iter().map(|round| round.uid).filter(is_encoded).collect();
+        findings.missing = ready.iter().map(|round| round.uid).filter(|uid| !work.keep_held.contains(uid)).collect();
+        let oversized = view.rounds.iter().filter(|round| round.is_oversized && !work.keep_held.contains(&round.uid));
+        findings.oversized = oversized.map(|round| round.uid).collect();
+        if let Some(lists) = lists.filter(|lists| *lists != findings.lists) {
+            findings.lists = lists;
+            self.loader.pool.set_lists(&findings.lists);
+        }
+        !findings.encoded.is_empty()
+    }
+
+    /// Whether fetching a round is a small job.
+    fn is_small(&self, uid: RoundUid) -> bool {
+        let state = self.consensus.state();
+        state.live_round(uid).is_none_or(|round| self.settings.memory.is_small(state.charge_of(round)))
     }
 
     /// Stops looking at the rounds for which nothing is left to do.
@@ -238,25 +273,6 @@ impl EncodingReconciler {
                 self.known_damaged.remove(&digest);
             }
         }
-    }
-
-    /// Destroys the keys of encodings whose rounds have ended. If it is too early to look at all keys, returns when
-    /// that is due.
-    async fn check_keys(&mut self) -> Option<Instant> {
-        let due = self.keys_checked.map(|checked| checked + KEY_CHECK_INTERVAL);
-        if due.is_some_and(|due| Instant::now() < due) {
-            destroy_ended_keys(&self.consensus, self.attention.ended.clone()).await;
-            return due;
-        }
-        let mut unsettled = self.consensus.store().encoding_keys().held();
-        // A snapshot creates the keys of its receipts before the state has their rounds. So ask only after the keys are listed.
-        if self.consensus.is_installing() {
-            return Some(Instant::now() + KEY_CHECK_INTERVAL);
-        }
-        self.keys_checked = Some(Instant::now());
-        unsettled.retain(|uid| !self.attention.settled.contains_key(uid));
-        destroy_ended_keys(&self.consensus, unsettled).await;
-        None
     }
 
     /// Holds rounds that were encoded here and have become Ready with the same result. If this member turns out to have
@@ -272,36 +288,66 @@ impl EncodingReconciler {
                 }
                 continue;
             }
-            let agreed: Vec<_> = work.hold.iter().filter_map(|uid| self.results.remove(uid)?.1.round).collect();
-            if agreed.is_empty() {
+            let results: Vec<_> = work.hold.iter().filter_map(|uid| self.results.remove(uid)).collect();
+            if results.is_empty() {
                 return (view, work);
             }
-            for round in agreed {
-                self.hold(round);
+            for (reseal, held) in results.into_iter().filter_map(|result| Some((result.reseal, result.files?))) {
+                let unstored = self.unstored.get((held.uid, reseal));
+                self.hold(held, unstored);
             }
         }
     }
 
-    /// Adds a round that matches the agreed digests.
-    fn hold(&mut self, round: Arc<HeldRound>) {
-        let uid = round.uid();
-        self.registry.put(round);
+    /// Adds a round that matches the agreed digests, with its table if that is not on disk yet.
+    fn hold(&mut self, held: HeldRound, unstored: Option<Arc<LoadedRound>>) {
+        let Loader { registry, pool, threads, .. } = &*self.loader;
+        let uid = held.uid;
+        if held.table.is_some() && held.loading_bytes(*threads) > self.settings.memory.budget_bytes {
+            registry.unloadable.write().insert(uid);
+        }
+        registry.put(held, unstored);
+        if registry.findings.read().lists.contains(&uid) {
+            pool.lists_due.notify_one();
+        }
         self.not_on_disk.remove(&uid);
         self.damages.record_repair(uid);
     }
 
-    /// Adds a round that was read or fetched. It may have ended in the meantime, or have been encoded here as well.
-    fn hold_fetched(&mut self, round: Arc<HeldRound>) {
-        self.attention.wake(round.uid());
-        self.attention.watched.insert(round.uid());
-        self.hold(round);
+    /// Stops holding a round, and returns it if it was held.
+    fn release(&self, uid: RoundUid) -> Option<Arc<HeldRound>> {
+        self.loader.registry.remove(uid).inspect(|_| self.loader.pool.remove(uid))
+    }
+
+    /// Takes what a fetcher has found. The round may have ended in the meantime, or have been encoded here as well.
+    fn receive(&mut self, arrival: Arrival) {
+        match arrival {
+            Arrival::Held(held) => {
+                self.known_files.extend(held.files.digests());
+                self.attention.wake(held.uid);
+                self.attention.watched.insert(held.uid);
+                self.hold(*held, None);
+            }
+            Arrival::NotOnDisk(uid) => self.not_on_disk.extend(self.loader.registry.get(uid).is_none().then_some(uid)),
+        }
+    }
+
+    /// Gives up the encodings that could not be stored. Their pairs are kept until a majority has stored them.
+    fn drop_unstorable(&mut self) {
+        for uid in self.unstored.drop_failed() {
+            tracing::warn!(%uid, "dropped an encoding that could not be stored, since its memory is needed");
+            self.results.remove(&uid);
+            if self.loader.registry.unstored(uid).is_some() {
+                self.release(uid);
+            }
+        }
     }
 
     /// Keeps the files of encodings that differ from the majority's.
     async fn set_aside(&mut self, divergent: &[(RoundUid, FileDigests)]) {
         for (uid, own) in divergent.iter().filter(|(uid, _)| !self.damages.contains(*uid)) {
             self.damages.record(*uid, DamagedPart::OwnEncoding);
-            let (files, digests) = (Arc::clone(&self.files), own.digests());
+            let (files, digests) = (Arc::clone(&self.loader.files), own.digests());
             let setting = spawn_blocking(move || digests.into_iter().try_for_each(|digest| files.set_aside(digest)));
             if let Ok(Err(error)) = setting.await {
                 tracing::warn!(%uid, %error, "could not keep the files of a deviating encoding");
@@ -309,55 +355,41 @@ impl EncodingReconciler {
         }
     }
 
-    /// Repairs a held round. If it has changed in memory, it is dropped and read or fetched again. A damaged file is
-    /// written again from memory that is intact, which works without the network, and if the files of all members are
-    /// damaged.
+    /// Acts on damage to a held round.
     async fn repair(&mut self, check: IntegrityCheck) {
-        let IntegrityCheck { round, memory_is_intact, encoding_file_is_intact, hint_file_is_intact } = check;
-        let uid = round.uid();
-        if !self.registry.get(uid).is_some_and(|held| Arc::ptr_eq(&held, &round)) {
+        let held = Arc::clone(&check.held);
+        if !self.loader.registry.is_current(&held) {
             return;
         }
-        self.attention.wake(uid);
-        if !memory_is_intact {
-            self.damages.record(uid, DamagedPart::Memory);
-            self.registry.remove(uid);
-            return;
-        }
-        if !hint_file_is_intact {
-            self.damages.record(uid, DamagedPart::HintFile);
-        }
-        if !encoding_file_is_intact {
-            self.damages.record(uid, DamagedPart::EncodingFile);
-        }
-        let files = Arc::clone(&self.files);
-        let rewriting = spawn_blocking(move || {
-            if !hint_file_is_intact {
-                files.set_aside(round.hint_digest())?;
-            }
-            if !encoding_file_is_intact {
-                files.set_aside(round.encoding_digest())?;
-            }
-            if hint_file_is_intact && encoding_file_is_intact { Ok(()) } else { files.write_rounds(&[round]) }
-        });
-        match rewriting.await {
-            Ok(Ok(())) => self.damages.record_repair(uid),
-            Ok(Err(error)) => tracing::warn!(%uid, %error, "could not replace a damaged file; trying again later"),
-            // The runtime is shutting down.
-            Err(_) => {}
+        self.attention.wake(held.uid);
+        match repair(check, &self.loader, &self.damages).await {
+            Repair::Done => self.hold(HeldRound::clone(&held), None),
+            Repair::Obtain => drop(self.release(held.uid)),
+            Repair::Later => {}
         }
     }
 
     /// Drops rounds and removes files that are no longer needed.
     async fn drop_unneeded(&mut self, work: &Work) {
-        self.results.retain(|uid, _| work.keep_results.contains(uid));
-        let Attention { watched, ended, unsettled_files, .. } = &mut self.attention;
-        for uid in watched.difference(&work.keep_held).copied().chain(ended.drain(..)) {
-            self.registry.remove(uid);
+        for (uid, _) in self.results.extract_if(.., |uid, _| !work.keep_results.contains(uid)) {
+            if self.loader.registry.get(uid).is_none() {
+                self.loader.pool.remove(uid);
+            }
         }
-        for digest in unsettled_files.drain(..).flat_map(FileDigests::digests) {
+        for uid in self.attention.watched.difference(&work.keep_held) {
+            self.release(*uid);
+        }
+        for digest in self.attention.unsettled_files.drain(..).flat_map(FileDigests::digests) {
             self.known_files.insert(digest);
             self.known_damaged.insert(digest);
+        }
+        for uid in std::mem::take(&mut self.attention.ended) {
+            let digests: Vec<_> = self.release(uid).into_iter().flat_map(|held| held.files.digests()).collect();
+            for digest in &digests {
+                self.known_files.remove(digest);
+                self.known_damaged.remove(digest);
+            }
+            self.eraser.add(uid, digests);
         }
         self.forget_damage(work);
         let sound: Vec<_> = self.known_files.difference(&work.keep_files).copied().collect();
@@ -369,7 +401,7 @@ impl EncodingReconciler {
         // or storing fails for now, perhaps because the disk is full, are files removed first to make room.
         let is_encoding = !self.jobs.is_empty() || (!work.encode.is_empty() && self.pause.is_none());
         let is_busy = is_encoding || self.unstored.is_writing();
-        let files = Arc::clone(&self.files);
+        let files = Arc::clone(&self.loader.files);
         let removing = if self.may_have_unknown_files && !is_busy {
             self.may_have_unknown_files = false;
             let of_settled = || self.attention.settled.values().flat_map(|files| files.digests());
@@ -389,22 +421,21 @@ impl EncodingReconciler {
 
     /// Forgets damage to rounds that no longer exist, or all damage if this member no longer holds rounds.
     fn forget_damage(&mut self, work: &Work) {
-        let is_missing = |uid| work.obtain.iter().any(|missing| missing.uid == uid);
+        let missing: BTreeSet<_> = work.obtain.iter().map(|missing| missing.uid).collect();
+        let is_missing = |uid| missing.contains(&uid);
         self.not_on_disk.retain(|uid| is_missing(*uid));
         let is_held = |uid| work.keep_held.contains(&uid) || self.attention.settled.contains_key(&uid);
         self.damages.retain(|uid| is_held(uid) || is_missing(uid));
     }
 
-    /// Encodes on the lane's thread.
+    /// Encodes on the lane's thread, once there is memory for that.
     fn start_encode(&mut self, lane: Lane, sealing: SealingId) {
-        let (consensus, settings) = (self.consensus.clone(), self.settings.clone());
-        let (done, result) = oneshot::channel();
-        let encode = move || {
-            // The receiver is gone if the member has stopped.
-            done.send(encoder::encode(sealing, &consensus, &settings)).ok();
-        };
-        match self.threads.run(lane, encode) {
-            Ok(()) => drop(self.jobs.insert(lane, Job { sealing, result })),
+        match self.threads.of(lane) {
+            Ok(thread) => {
+                let pool = Arc::clone(&self.loader.pool);
+                let encoding = encode_in_turn(sealing, thread, pool, self.consensus.clone(), self.settings.clone());
+                self.jobs.insert(lane, Job { sealing, result: AbortOnDropHandle::new(tokio::spawn(encoding)) });
+            }
             Err(error) => {
                 tracing::error!(%error, "could not start a thread for encoding");
                 self.pause = Some(Instant::now() + RETRY_PAUSE);
@@ -418,18 +449,19 @@ impl EncodingReconciler {
         // The round may have been fetched, or have ended, in the meantime.
         self.attention.wake(uid);
         match result {
-            Ok(result) => {
-                tracing::info!(%uid, reseal, encoded = result.round.is_some(), "finished encoding");
-                if let Some(round) = &result.round {
-                    self.unstored.add((uid, reseal), Arc::clone(round));
+            Ok(EncodeResult { outcome, round }) => {
+                tracing::info!(%uid, reseal, encoded = round.is_some(), "finished encoding");
+                let files = round.as_ref().map(|(round, _)| round.held());
+                self.results.insert(uid, OwnResult { reseal, outcome, files });
+                if let Some((round, permit)) = round {
+                    self.unstored.add((uid, reseal), round, permit);
                 }
-                self.results.insert(uid, (reseal, result));
             }
             Err(EncoderError::Obsolete) => {}
             Err(EncoderError::Storage(error)) if self.consensus.has_lost_pairs(uid, reseal, &error) => {
                 self.consensus.raise_fence(Fence::PairsUnreadable { round: uid, why: error.to_string() });
                 // Without a report the other members would wait.
-                self.results.insert(uid, (reseal, EncodeResult::failed()));
+                self.results.insert(uid, OwnResult { reseal, outcome: EncodingOutcome::Failed, files: None });
             }
             Err(error) => {
                 tracing::warn!(%uid, reseal, %error, "could not encode the round; trying again later");
@@ -439,41 +471,25 @@ impl EncodingReconciler {
     }
 
     /// Handles the result of an attempt to store an encoding.
-    fn finish_storing(&mut self, round: &HeldRound, result: Result<(), StorageError>) {
-        // If the round has ended in the meantime, its key was created again.
-        if !self.attention.watched.contains(&round.uid()) {
-            self.keys_checked = None;
-        }
+    fn finish_storing(&mut self, round: Arc<LoadedRound>, result: Result<Permit, StorageError>) {
+        let (uid, files, Loader { registry, pool, .. }) = (round.uid(), round.files(), &*self.loader);
         match result {
-            Ok(()) => self.known_files.extend([round.encoding_digest(), round.hint_digest()]),
+            Ok(permit) => {
+                self.known_files.extend(files.digests());
+                let is_held = registry.get(uid).is_some_and(|held| held.files == files);
+                // Otherwise the round has ended, or was sealed again.
+                if is_held || self.results.get(&uid).and_then(|result| FileDigests::of(result.outcome)) == Some(files) {
+                    pool.insert(round, permit);
+                }
+                if is_held {
+                    registry.mark_stored(uid);
+                }
+            }
             Err(error) => {
-                tracing::warn!(uid = %round.uid(), %error, "could not store the round's encoding; trying again later");
+                tracing::warn!(%uid, %error, "could not store the round's encoding; trying again later");
                 self.may_have_unknown_files = true;
             }
         }
-    }
-}
-
-/// Destroys the encoding keys of those of these rounds that have ended, so that leftovers of their files become
-/// unreadable.
-async fn destroy_ended_keys(consensus: &Consensus, rounds: Vec<RoundUid>) {
-    let (keys, mut ended) = (Arc::clone(consensus.store().encoding_keys()), rounds);
-    {
-        let state = consensus.state();
-        ended.retain(|uid| keys.get(*uid).is_some() && state.live_round(*uid).and_then(Round::parameters).is_none());
-    }
-    if ended.is_empty() {
-        return;
-    }
-    // Otherwise a power cut could bring a round back without its key, and its files would look damaged.
-    if let Err(error) = consensus.sync_state().await {
-        tracing::warn!(%error, "could not sync the end of a round; the key of its encoding is kept for now");
-        return;
-    }
-    // A late encoder may create such a key again. It is then destroyed here once the encoder has finished.
-    let destroying = spawn_blocking(move || keys.discard(&ended));
-    if let Ok(Err(error)) = destroying.await {
-        tracing::warn!(%error, "could not destroy the encoding key of an ended round");
     }
 }
 
@@ -484,19 +500,16 @@ async fn encode_finished(jobs: &mut BTreeMap<Lane, Job>) -> (SealingId, Result<E
     }
     let results = jobs.values_mut().map(|Job { sealing, result }| result.map(move |result| (*sealing, result)));
     let ((sealing, result), ..) = select_all(results).await;
-    // If the thread panicked, it would panic again: report that this member cannot encode the round.
-    (sealing, result.unwrap_or_else(|_| Ok(EncodeResult::failed())))
+    // The task is cancelled only if the runtime is shutting down.
+    (sealing, result.unwrap_or(Err(EncoderError::Obsolete)))
 }
 
-/// Waits for a change, and at least until `not_before`.
-async fn changed(
-    applied: &mut watch::Receiver<LogIndex>,
-    not_before: Option<Instant>,
-) -> Result<(), watch::error::RecvError> {
+/// Waits for an event, and at least until `not_before`.
+async fn after<T>(not_before: Option<Instant>, event: impl Future<Output = T>) -> T {
     if let Some(not_before) = not_before {
         sleep_until(not_before).await;
     }
-    applied.changed().await
+    event.await
 }
 
 /// Sleeps until this time, or forever without one.

@@ -1,12 +1,16 @@
 //! Hashes held rounds again from time to time: the hint and matrix in memory, and both files.
 //!
-//! The data in memory answers queries now; the files are needed after a restart. Only one round is checked at a time,
-//! slowly, so that queries are hardly affected.
+//! Only one round is checked at a time, slowly, so that queries are hardly affected. A check keeps no table in memory. But
+//! while there is free memory, it loads the tables that it has checked, so that their files can be repaired from there.
 
-use std::{io, ops::Range, sync::Arc, time::Duration};
+use std::{
+    io,
+    ops::Range,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use blake3::Hasher;
-use futures::FutureExt as _;
 use silhouette_pir::{hint_hasher, okvs::file_hasher};
 use tokio::{
     sync::mpsc,
@@ -14,7 +18,13 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use super::{HeldRound, files::EncodingFiles, held::EncodingRegistry, stored_file::StoredFile};
+use super::{
+    LoadedRound,
+    files::EncodingFiles,
+    held::{HeldRound, RoundFile},
+    loader::Loader,
+    stored_file::StoredFile,
+};
 use crate::{
     ids::{Digest, RoundUid},
     storage::is_obstacle,
@@ -27,110 +37,140 @@ const PIECE_PAUSE: Duration = Duration::from_millis(31);
 
 /// The result of checking one round.
 pub(super) struct IntegrityCheck {
-    pub(super) round: Arc<HeldRound>,
-    /// Whether the data in memory is as it was when loaded.
+    pub(super) held: Arc<HeldRound>,
+    /// The table that was in memory, and has been checked.
+    pub(super) table: Weak<LoadedRound>,
+    /// Whether the data in memory is as it was when loaded, if there is any.
     pub(super) memory_is_intact: bool,
     pub(super) encoding_file_is_intact: bool,
     pub(super) hint_file_is_intact: bool,
 }
 
-/// Checks all held rounds every `interval`, or continuously if a check takes longer, and sends what has changed. The
-/// first check comes after one interval, because files are verified when they are loaded. `observe` is called for each
-/// round that was checked.
+impl IntegrityCheck {
+    pub(super) fn is_intact(&self) -> bool {
+        self.memory_is_intact && self.encoding_file_is_intact && self.hint_file_is_intact
+    }
+}
+
+/// Checks all held rounds every `interval`, or continuously if a check takes longer, and sends what has changed. The first check
+/// begins at once, because a start looks only at the beginning of each file. `observe` is called for each round that was checked.
 pub(super) async fn rehash(
-    registry: Arc<EncodingRegistry>,
-    files: Arc<EncodingFiles>,
+    loader: Arc<Loader>,
     interval: Duration,
     observe: Arc<dyn Fn() + Send + Sync>,
     checks: mpsc::Sender<IntegrityCheck>,
 ) {
-    let mut next = Instant::now() + interval;
     loop {
-        sleep_until(next).await;
-        // Also prevents a busy loop if no rounds are held and the interval is very short.
-        sleep(PIECE_PAUSE).await;
-        next = Instant::now() + interval;
-        let held = registry.watch().borrow().clone();
-        for uid in &*held {
+        let next = Instant::now() + interval;
+        for uid in loader.registry.stored().into_iter().map(|held| held.uid) {
             // The round may have ended since.
-            let Some(round) = registry.get(*uid).filter(|round| round.is_stored()) else { continue };
-            let mut still_held = registry.watch();
+            let Some(held) = loader.registry.get(uid).filter(|_| loader.registry.unstored(uid).is_none()) else {
+                continue;
+            };
             let check = tokio::select! {
-                check = check_round(round, &files) => check,
-                // A large round takes minutes, and once it has ended, other rounds count on its memory and disk space.
-                () = still_held.wait_for(|held| !held.contains(uid)).map(drop) => continue,
+                check = check_round(&held, &loader, PIECE_PAUSE) => check,
+                // A large round takes minutes, and once it has ended, other rounds count on its disk space.
+                () = loader.registry.until(uid, false) => continue,
             };
             // An error means that the runtime is shutting down.
             let Ok(check) = check else { return };
+            if check.is_intact() && loader.refill(&held).await {
+                sleep(PIECE_PAUSE).await;
+            }
             observe();
             if !check.is_intact() && checks.send(check).await.is_err() {
                 return;
             }
         }
+        // The pause prevents a busy loop if no rounds are held and the interval is very short.
+        sleep_until(next.max(Instant::now() + PIECE_PAUSE)).await;
     }
 }
 
-impl IntegrityCheck {
-    fn is_intact(&self) -> bool {
-        self.memory_is_intact && self.encoding_file_is_intact && self.hint_file_is_intact
+/// Checks the rounds whose files could not be read, at full speed, and sends what has changed.
+pub(super) async fn check_suspects(
+    loader: Arc<Loader>,
+    mut suspects: mpsc::Receiver<Arc<HeldRound>>,
+    checks: mpsc::Sender<IntegrityCheck>,
+) {
+    while let Some(held) = suspects.recv().await {
+        if loader.registry.is_current(&held)
+            && let Ok(check) = check_round(&held, &loader, Duration::ZERO).await
+            && !check.is_intact()
+            && checks.send(check).await.is_err()
+        {
+            return;
+        }
     }
 }
 
 /// The data to hash again.
 enum Source {
-    Hint(Arc<HeldRound>),
-    Content(Arc<HeldRound>),
+    Hint(Weak<LoadedRound>),
+    Content(Weak<LoadedRound>),
     File(StoredFile),
 }
 
 impl Source {
-    /// Adds a range of the data to a hash.
+    /// Adds a range of the data to a hash. Fails if a table has been evicted.
     fn add(&self, range: Range<usize>, hasher: &mut Hasher) -> io::Result<()> {
+        let loaded = |round: &Weak<LoadedRound>| round.upgrade().ok_or(io::ErrorKind::NotFound);
         match self {
-            Self::Hint(round) => {
-                hasher.update(&round.hint()[range]);
-            }
-            Self::Content(round) => {
-                hasher.update(&round.content()[range]);
-            }
-            Self::File(file) => {
-                let mut piece = vec![0; range.len()];
-                file.read_exact_at(&mut piece, range.start as u64)?;
-                hasher.update(&piece);
-            }
-        }
+            Self::Hint(round) => hasher.update(&loaded(round)?.hint()[range]),
+            Self::Content(round) => hasher.update(&loaded(round)?.content()[range]),
+            Self::File(file) => hasher.update(&file.read_range(range)?),
+        };
         Ok(())
     }
 }
 
-async fn check_round(round: Arc<HeldRound>, files: &EncodingFiles) -> Result<IntegrityCheck, JoinError> {
-    let (uid, encoding, hint) = (round.uid(), round.encoding_digest(), round.hint_digest());
-    let (hint_bytes, memory_is_intact) = (round.hint().len(), is_intact_in_memory(&round).await?);
-    let encoding_file_is_intact = is_stored(files, uid, encoding, round.encoding_bytes(), file_hasher).await?;
-    let hint_file_is_intact = hint_bytes == 0 || is_stored(files, uid, hint, hint_bytes, hint_hasher).await?;
-    Ok(IntegrityCheck { round, memory_is_intact, encoding_file_is_intact, hint_file_is_intact })
+async fn check_round(held: &Arc<HeldRound>, loader: &Loader, pause: Duration) -> Result<IntegrityCheck, JoinError> {
+    let is_intact = async |file, hasher| {
+        let (digest, length) = (held.files.of_file(file), held.file_bytes(file) as usize);
+        if length == 0 { Ok(true) } else { is_stored(&loader.files, held.uid, (digest, length), hasher, pause).await }
+    };
+    let encoding_file_is_intact = is_intact(RoundFile::Encoding, file_hasher as fn() -> Hasher).await?;
+    let hint_file_is_intact = is_intact(RoundFile::Hint, hint_hasher).await?;
+    // Memory comes last, since damaged files are written again from it.
+    let table = loader.pool.peek(held).as_ref().map_or_default(Arc::downgrade);
+    let memory_is_intact = is_unchanged(&table, pause).await?;
+    Ok(IntegrityCheck { held: Arc::clone(held), table, memory_is_intact, encoding_file_is_intact, hint_file_is_intact })
 }
 
 /// Whether the hint and the content of a round are as they were when it was loaded.
-pub(crate) async fn is_intact_in_memory(round: &Arc<HeldRound>) -> Result<bool, JoinError> {
-    let (hint, content) = (Source::Hint(Arc::clone(round)), Source::Content(Arc::clone(round)));
-    Ok(hash(hint, round.hint().len(), hint_hasher()).await?.ok() == Some(round.hint_digest())
-        && hash(content, round.content().len(), Hasher::new()).await?.ok() == Some(round.content_digest()))
+pub(crate) async fn is_intact_in_memory(round: &Arc<LoadedRound>) -> Result<bool, JoinError> {
+    is_unchanged(&Arc::downgrade(round), PIECE_PAUSE).await
 }
 
-/// Whether a file with this length and digest is stored. An error that says nothing about the file does not count as damage.
+/// Likewise. A table that is evicted meanwhile no longer matters, and counts as unchanged.
+async fn is_unchanged(table: &Weak<LoadedRound>, pause: Duration) -> Result<bool, JoinError> {
+    let expected = |round: Arc<LoadedRound>| {
+        [
+            (Source::Hint(table.clone()), round.hint().len(), hint_hasher as fn() -> Hasher, round.hint_digest()),
+            (Source::Content(table.clone()), round.content().len(), Hasher::new, round.content_digest()),
+        ]
+    };
+    for (source, length, hasher, digest) in table.upgrade().map(expected).into_iter().flatten() {
+        if hash(source, length, hasher(), pause).await?.is_ok_and(|found| found != digest) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Whether a file with this digest and length is stored. An error that says nothing about the file does not count as damage.
 async fn is_stored(
     files: &EncodingFiles,
     uid: RoundUid,
-    digest: Digest,
-    length: usize,
+    (digest, length): (Digest, usize),
     hasher: fn() -> Hasher,
+    pause: Duration,
 ) -> Result<bool, JoinError> {
     // If a plaintext file is encrypted during the check, it is overwritten and replaced by a new file, which is then
     // checked.
     for _ in 0..2 {
         let found = match files.open_file(uid, digest).inspect(StoredFile::forget_cached) {
-            Ok(file) if file.length() == length as u64 => hash(Source::File(file), length, hasher()).await?,
+            Ok(file) if file.length() == length as u64 => hash(Source::File(file), length, hasher(), pause).await?,
             Ok(_) => continue,
             Err(error) => Err(error),
         };
@@ -146,8 +186,13 @@ async fn is_stored(
     Ok(false)
 }
 
-/// Hashes a source piece by piece.
-async fn hash(mut source: Source, length: usize, mut hasher: Hasher) -> Result<io::Result<Digest>, JoinError> {
+/// Hashes a source piece by piece, with a `pause` after each.
+async fn hash(
+    mut source: Source,
+    length: usize,
+    mut hasher: Hasher,
+    pause: Duration,
+) -> Result<io::Result<Digest>, JoinError> {
     for from in (0..length).step_by(PIECE_BYTES) {
         let range = from..length.min(from + PIECE_BYTES);
         let piece = spawn_blocking(move || {
@@ -159,24 +204,25 @@ async fn hash(mut source: Source, length: usize, mut hasher: Hasher) -> Result<i
         if let Err(error) = added {
             return Ok(Err(error));
         }
-        sleep(PIECE_PAUSE).await;
+        sleep(pause).await;
     }
     Ok(Ok(Digest(*hasher.finalize().as_bytes())))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        fs,
-        sync::atomic::{AtomicBool, Ordering},
-    };
+    use std::{fs, pin::pin};
+
+    use futures::FutureExt as _;
 
     use super::*;
-    use crate::encoding::fixture::{UID, round, stored, until};
+    use crate::encoding::fixture::{UID, loader, round, stored, until};
 
     /// Whether memory, the encoding's file and the hint's file are intact.
-    async fn intact_parts(round: HeldRound, files: &EncodingFiles) -> [bool; 3] {
-        let check = check_round(Arc::new(round), files).await.expect("the runtime works");
+    async fn intact_parts(round: LoadedRound, files: EncodingFiles) -> [bool; 3] {
+        let (loader, held) = (loader(files), Arc::new(round.held()));
+        loader.pool.insert(Arc::new(round), loader.pool.acquire(0).await.expect("it fits"));
+        let check = check_round(&held, &loader, Duration::ZERO).await.expect("the runtime works");
         [check.memory_is_intact, check.encoding_file_is_intact, check.hint_file_is_intact]
     }
 
@@ -184,33 +230,35 @@ mod tests {
     async fn an_unchanged_round_is_intact() {
         let round = round(1);
         let (_directory, files, _) = stored(&round);
-        assert_eq!(intact_parts(round, &files).await, [true; 3]);
+        assert_eq!(intact_parts(round, files).await, [true; 3]);
     }
 
     #[tokio::test]
-    async fn a_round_that_ends_is_not_kept_until_its_check_is_done() {
-        let (round, registry) = (Arc::new(round(1)), Arc::new(EncodingRegistry::default()));
+    async fn a_check_keeps_no_table_in_memory() {
+        let round = Arc::new(round(1));
+        let table = Arc::downgrade(&round);
+        let mut check = pin!(is_unchanged(&table, Duration::from_hours(1)));
+        assert!(check.as_mut().now_or_never().is_none());
+        drop(round);
+        until("it is released", || table.strong_count() == 0).await;
+    }
+
+    #[tokio::test]
+    async fn the_first_check_begins_at_once_and_loads_what_fits() {
+        let round = round(1);
         let (_directory, files, _) = stored(&round);
-        round.content_digest();
-        registry.put(Arc::clone(&round));
-        let (checks, _found) = mpsc::channel(1);
-        let is_done = Arc::new(AtomicBool::new(false));
-        let observed = Arc::clone(&is_done);
-        let observe = Arc::new(move || observed.store(true, Ordering::Relaxed));
-        tokio::spawn(rehash(Arc::clone(&registry), Arc::new(files), Duration::ZERO, observe, checks));
-        until("it is being checked", || Arc::strong_count(&round) > 2).await;
-        registry.remove(UID);
-        until("it is released", || Arc::strong_count(&round) == 1).await;
-        assert!(!is_done.load(Ordering::Relaxed));
+        let (loader, (checks, _found)) = (loader(files), mpsc::channel(1));
+        loader.registry.put(round.held(), None);
+        tokio::spawn(rehash(Arc::clone(&loader), Duration::from_hours(1), Arc::new(|| ()), checks));
+        until("it is loaded", || loader.pool.peek(&round.held()).is_some()).await;
     }
 
     #[tokio::test]
     async fn each_part_that_changed_in_memory_is_noticed() {
         let (same, other) = (round(1), round(2));
         for (hint, matrix) in [(&other, &same), (&same, &other)] {
-            let round = round(1);
-            let (_directory, files, _) = stored(&round);
-            assert!(!intact_parts(round.with_digests_of(hint, matrix), &files).await[0]);
+            let changed = Arc::new(round(1).with_digests_of(hint, matrix));
+            assert!(!is_intact_in_memory(&changed).await.expect("the runtime works"));
         }
     }
 
@@ -224,7 +272,8 @@ mod tests {
             let position: usize = place(bytes.len());
             bytes[position] ^= 1;
             fs::write(&path, bytes).expect("written");
-            let intact = is_stored(&files, UID, agreed.encoding, round.encoding_bytes(), file_hasher).await;
+            let intact =
+                is_stored(&files, UID, (agreed.encoding, round.encoding_bytes()), file_hasher, Duration::ZERO).await;
             assert!(!intact.expect("the runtime works"), "byte {position}");
         }
     }
@@ -236,6 +285,6 @@ mod tests {
         let hint = directory.path().join(agreed.hint.to_string());
         fs::write(&hint, [round.hint().as_ref(), b"more"].concat()).expect("written");
         fs::remove_file(directory.path().join(agreed.encoding.to_string())).expect("removed");
-        assert_eq!(intact_parts(round, &files).await, [true, false, false]);
+        assert_eq!(intact_parts(round, files).await, [true, false, false]);
     }
 }

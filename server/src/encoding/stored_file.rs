@@ -13,9 +13,11 @@ use std::{
     fs::File,
     io::{self, ErrorKind, Read, Seek as _, Write},
     num::NonZeroUsize,
+    ops::Range,
     os::unix::fs::FileExt,
 };
 
+use bytes::Bytes;
 use silhouette_cipher::TAG_BYTES;
 use silhouette_okvs::in_parallel;
 
@@ -158,6 +160,12 @@ impl StoredFile {
             buffer = later;
         }
         Ok(())
+    }
+
+    pub(super) fn read_range(&self, range: Range<usize>) -> io::Result<Bytes> {
+        let mut part = vec![0; range.len()];
+        self.read_exact_at(&mut part, range.start as u64)?;
+        Ok(part.into())
     }
 
     /// Reads the whole content. Each of `threads` threads decrypts a run of segments directly into the result.

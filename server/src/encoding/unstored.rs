@@ -7,8 +7,11 @@ use tokio::{
     time::Instant,
 };
 
-use super::{HeldRound, files::EncodingFiles, work::SealingId};
-use crate::storage::{RaftLog, StorageError};
+use super::{LoadedRound, files::EncodingFiles, permit::Permit, work::SealingId};
+use crate::{
+    ids::RoundUid,
+    storage::{RaftLog, StorageError},
+};
 
 /// Pause before an encoding is written again. A shorter one is of no use while the disk is full.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -24,16 +27,47 @@ type Results = Vec<Result<(), StorageError>>;
 
 #[derive(Default)]
 pub(super) struct UnstoredEncodings {
-    rounds: BTreeMap<SealingId, Arc<HeldRound>>,
+    rounds: BTreeMap<SealingId, (Arc<LoadedRound>, Permit)>,
     /// When those that could not be stored may be tried again. Others go ahead meanwhile, since they may be smaller.
     retries: BTreeMap<SealingId, Instant>,
+    /// The rounds whose encodings were dropped, each with its size, and the time at which to look for room for it.
+    postponed: BTreeMap<RoundUid, (u64, Instant)>,
     /// Those that are being written.
     writing: Option<(Vec<SealingId>, JoinHandle<Results>)>,
 }
 
 impl UnstoredEncodings {
-    pub(super) fn add(&mut self, sealing: SealingId, round: Arc<HeldRound>) {
-        self.rounds.insert(sealing, round);
+    pub(super) fn add(&mut self, sealing: SealingId, round: Arc<LoadedRound>, permit: Permit) {
+        self.rounds.insert(sealing, (round, permit));
+    }
+
+    pub(super) fn get(&self, sealing: SealingId) -> Option<Arc<LoadedRound>> {
+        self.rounds.get(&sealing).map(|(round, _)| Arc::clone(round))
+    }
+
+    /// Drops the encodings that could not be stored, so that other jobs get their memory. Returns their rounds.
+    pub(super) fn drop_failed(&mut self) -> Vec<RoundUid> {
+        let mut dropped = Vec::new();
+        for (sealing @ (uid, _), retry) in std::mem::take(&mut self.retries) {
+            if let Some((round, _)) = self.rounds.remove(&sealing) {
+                self.postponed.insert(uid, (file_bytes(&round) as u64, retry));
+                dropped.push(uid);
+            }
+        }
+        dropped
+    }
+
+    /// Returns the rounds that must not be encoded again yet, since the disk still has no room for them.
+    pub(super) fn postponed(&mut self, files: &EncodingFiles) -> impl Iterator<Item = RoundUid> {
+        let now = Instant::now();
+        self.postponed.retain(|_, (bytes, retry)| {
+            let is_due = *retry <= now;
+            if is_due {
+                *retry = now + RETRY_PAUSE;
+            }
+            !is_due || !files.has_room_for(*bytes)
+        });
+        self.postponed.keys().copied()
     }
 
     pub(super) fn sealings(&self) -> impl Iterator<Item = SealingId> {
@@ -49,7 +83,7 @@ impl UnstoredEncodings {
         let (writing, now) = (self.writing.as_ref().map_or(&[][..], |(sealings, _)| sealings), Instant::now());
         self.rounds.retain(|sealing, _| writing.contains(sealing) || is_needed(*sealing));
         self.retries.retain(|_, retry| *retry > now);
-        self.retries.values().min().copied()
+        self.retries.values().chain(self.postponed.values().map(|(_, retry)| retry)).min().copied()
     }
 
     /// Unless encodings are being written, begins with the first of these that does not wait for a retry, and with the small ones
@@ -60,8 +94,8 @@ impl UnstoredEncodings {
         }
         let (mut sealings, mut rounds, mut bytes) = (Vec::new(), Vec::new(), 0);
         let due = due.iter().filter(|sealing| !self.retries.contains_key(sealing));
-        for (&sealing, round) in due.filter_map(|sealing| self.rounds.get_key_value(sealing)) {
-            bytes += round.encoding_bytes() + round.hint().len();
+        for (&sealing, (round, _)) in due.filter_map(|sealing| self.rounds.get_key_value(sealing)) {
+            bytes += file_bytes(round);
             if !rounds.is_empty() && (bytes > BATCH_BYTES || rounds.len() == BATCH_ROUNDS) {
                 break;
             }
@@ -74,28 +108,33 @@ impl UnstoredEncodings {
         }
     }
 
-    /// Waits for the end of an attempt to store encodings; forever if there is none. Those that have failed stay here.
-    pub(super) async fn written(&mut self) -> Vec<(Arc<HeldRound>, Result<(), StorageError>)> {
+    /// Waits for the end of an attempt to store encodings; forever if there is none. Those that have failed stay here, and the
+    /// others are returned with their permits.
+    pub(super) async fn written(&mut self) -> Vec<(Arc<LoadedRound>, Result<Permit, StorageError>)> {
         let Some((sealings, task)) = &mut self.writing else { return pending().await };
         let mut results = task.await.unwrap_or_default().into_iter();
         let panicked = || Err(StorageError::file("write", "encodings")(io::Error::other("the thread has panicked")));
         let mut written = Vec::new();
         for sealing in sealings {
-            let (round, result) = (Arc::clone(&self.rounds[sealing]), results.next().unwrap_or_else(panicked));
-            if result.is_ok() {
-                self.rounds.remove(sealing);
-            } else {
-                self.retries.insert(*sealing, Instant::now() + RETRY_PAUSE);
+            match results.next().unwrap_or_else(panicked) {
+                Ok(()) => written.extend(self.rounds.remove(sealing).map(|(round, permit)| (round, Ok(permit)))),
+                Err(error) => {
+                    self.retries.insert(*sealing, Instant::now() + RETRY_PAUSE);
+                    written.push((Arc::clone(&self.rounds[sealing].0), Err(error)));
+                }
             }
-            written.push((round, result));
         }
         self.writing = None;
         written
     }
 }
 
+fn file_bytes(round: &LoadedRound) -> usize {
+    round.encoding_bytes() + round.hint().len()
+}
+
 /// Stores rounds together. If that fails, stores each by itself, so that a round that cannot be written holds up no other.
-fn store_each(rounds: &[Arc<HeldRound>], files: &EncodingFiles, log: &RaftLog) -> Results {
+fn store_each(rounds: &[Arc<LoadedRound>], files: &EncodingFiles, log: &RaftLog) -> Results {
     match store(rounds, files, log) {
         Ok(()) => rounds.iter().map(|_| Ok(())).collect(),
         Err(error) if rounds.len() == 1 => vec![Err(error)],
@@ -104,7 +143,7 @@ fn store_each(rounds: &[Arc<HeldRound>], files: &EncodingFiles, log: &RaftLog) -
 }
 
 /// Writes and syncs the files of rounds, their keys and the state.
-fn store(rounds: &[Arc<HeldRound>], files: &EncodingFiles, log: &RaftLog) -> Result<(), StorageError> {
+fn store(rounds: &[Arc<LoadedRound>], files: &EncodingFiles, log: &RaftLog) -> Result<(), StorageError> {
     files.write_rounds(rounds)?;
     // Without the sealings on disk, this member would find the rounds open after a power cut, and remove the files.
     log.sync()?;

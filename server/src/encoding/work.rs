@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::attention::{Attention, FileDigests};
+use super::{attention::Attention, held::FileDigests};
 use crate::{
     ids::{ClusterTime, Digest, LogIndex, MemberId, RoundUid},
-    state::{AgreedEncoding, Command, EncodingOutcome, MemberState, Phase, Round, Sealing, State},
+    memory_shares::MemoryShares,
+    state::{AgreedEncoding, Command, EncodingOutcome, MemberState, Phase, Round, State},
 };
 
 /// A pair takes about as long to encode as this many bytes of its value.
@@ -14,24 +15,29 @@ const PAIR_COST_BYTES: u64 = 64;
 /// A plain round is little more than copied: about this many times as fast as a table is encoded.
 const PLAIN_SPEEDUP: u64 = 16;
 /// Rounds below this cost take a second or two at most. That includes a hashed list of a million keys.
-const SMALL_COST_BYTES: u64 = 32 << 20;
+const MEDIUM_COST_BYTES: u64 = 32 << 20;
 
-/// Each lane encodes one round at a time, so a small round never waits for a large one. Admission has reserved the memory for
-/// that: every Sealed round has its own.
+/// Each lane encodes one round at a time, so a round never waits for a much larger one, unless memory is short.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
+    /// For rounds that take their memory from the share for small jobs.
     Small,
-    /// Also for all Ready rounds that are encoded again. They no longer have a reservation for that, so they take turns.
+    Medium,
     Large,
 }
 
 impl Lane {
-    fn of(round: &Round) -> Self {
-        let Some(Sealing { parameters, .. }) = round.sealing() else { return Self::Large };
+    const ALL: [Self; 3] = [Self::Small, Self::Medium, Self::Large];
+
+    fn of(round: &Round, memory: MemoryShares) -> Self {
+        if memory.is_small(round.encoding_memory_bytes()) {
+            return Self::Small;
+        }
+        let Some(parameters) = round.parameters() else { return Self::Large };
         let value_bytes = parameters.values(round.spec()).max_bytes();
         let table = parameters.capacity.saturating_mul(PAIR_COST_BYTES + u64::from(value_bytes));
         let cost = parameters.plain_bytes.map_or(table, |bytes| bytes / PLAIN_SPEEDUP);
-        if cost < SMALL_COST_BYTES { Self::Small } else { Self::Large }
+        if cost < MEDIUM_COST_BYTES { Self::Medium } else { Self::Large }
     }
 }
 
@@ -47,6 +53,8 @@ pub(super) struct RoundView {
     pub(super) reported: Option<EncodingOutcome>,
     pub(super) phase: PhaseView,
     pub(super) lane: Lane,
+    /// Whether encoding it takes more memory than this member has. It then waits for more, or for the others.
+    pub(super) is_oversized: bool,
 }
 
 /// The phase of a Sealed or Ready round.
@@ -102,6 +110,10 @@ pub(super) struct LocalEncodings {
     pub(super) encoding: BTreeMap<Lane, SealingId>,
     /// The sealings that were encoded, but are not on disk yet.
     pub(super) unstored: BTreeSet<SealingId>,
+    /// The rounds whose encodings were dropped since they could not be stored. They wait for room on the disk.
+    pub(super) postponed: BTreeSet<RoundUid>,
+    /// Whether a job waits for memory, which unstored encodings may be taking.
+    pub(super) is_memory_awaited: bool,
 }
 
 /// A Ready round that must be fetched, or read from disk.
@@ -203,15 +215,17 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
         work.reports.extend(due);
     }
     work.add_destroyed(view);
-    let free = [Lane::Small, Lane::Large].into_iter().filter(|lane| !local.encoding.contains_key(lane));
+    let free = Lane::ALL.into_iter().filter(|lane| !local.encoding.contains_key(lane));
     work.encode = free.filter_map(|lane| Some((lane, next_to_encode(view, local, lane)?))).collect();
     work
 }
 
 /// Returns the encodings that are due to be stored. If they may be reported before, that waits until their round is Ready,
-/// since its syncs would delay those of the reports.
+/// since its syncs would delay those of the reports. But their memory must not wait for other members: two of them could each keep
+/// a different result, and lack the memory for the other's.
 fn to_store(view: &View, local: &LocalEncodings) -> Vec<SealingId> {
-    let due = view.rounds.iter().filter(|round| !view.reports_early || matches!(round.phase, PhaseView::Ready { .. }));
+    let is_urgent = !view.reports_early || local.is_memory_awaited;
+    let due = view.rounds.iter().filter(|round| is_urgent || matches!(round.phase, PhaseView::Ready { .. }));
     let mut due: Vec<_> = due.filter(|round| local.unstored.contains(&(round.uid, round.reseal))).collect();
     due.sort_unstable_by_key(|round| round.order);
     due.into_iter().map(|round| (round.uid, round.reseal)).collect()
@@ -266,9 +280,8 @@ fn report(view: &View, round: &RoundView, outcome: EncodingOutcome) -> Command {
 fn next_to_encode(view: &View, local: &LocalEncodings, lane: Lane) -> Option<SealingId> {
     let has_no_result =
         |round: &&RoundView| local.results.get(&round.uid).is_none_or(|(reseal, _)| *reseal != round.reseal);
-    // A round that becomes Ready changes its lane, perhaps while it is still being encoded.
-    let is_idle = |round: &&RoundView| local.encoding.values().all(|(uid, _)| *uid != round.uid);
-    let in_lane = view.rounds.iter().filter(|round| round.lane == lane).filter(is_idle);
+    let is_possible = |round: &&RoundView| !round.is_oversized && !local.postponed.contains(&round.uid);
+    let in_lane = view.rounds.iter().filter(|round| round.lane == lane).filter(is_possible);
     let waiting = in_lane.filter(has_no_result).filter_map(|round| {
         let since = match round.phase {
             PhaseView::Sealed { sealed_at, readable: true } if round.reported.is_none() => sealed_at,
@@ -292,7 +305,7 @@ pub(super) fn settled<'a>(view: &'a View, work: &'a Work) -> impl Iterator<Item 
     })
 }
 
-/// Extracts the state that matters to `member`. `fenced` says whether the member is fenced, and `has_key` whether it
+/// Extracts the state that matters to `member`, which has this `memory`. `fenced` says whether the member is fenced, and `has_key` whether it
 /// still has a round's key.
 ///
 /// While entries are applied, the state is ahead of the disk; `stored` is the last index that is completely written.
@@ -302,13 +315,15 @@ pub(super) fn view(
     state: &State,
     stored: LogIndex,
     attention: &Attention,
-    member: MemberId,
+    (member, memory): (MemberId, MemoryShares),
     fenced: bool,
     has_key: impl Fn(RoundUid) -> bool,
 ) -> View {
     let can_be_read = |round: &Round| round.record.revision <= stored && has_key(round.uid());
-    let rounds =
-        attention.watched.iter().filter_map(|uid| round_view(state, state.live_round(*uid)?, member, can_be_read));
+    let rounds = attention
+        .watched
+        .iter()
+        .filter_map(|uid| round_view(state, state.live_round(*uid)?, (member, memory), can_be_read));
     let rounds = rounds.collect();
     let destroyed = attention.undestroyed.iter().copied().filter(|uid| !has_key(*uid)).collect();
     let (in_configuration, reports_early) = (state.configuration().raft.contains(member), !state.report_means_stored());
@@ -318,7 +333,7 @@ pub(super) fn view(
 fn round_view(
     state: &State,
     round: &Round,
-    member: MemberId,
+    (member, memory): (MemberId, MemoryShares),
     can_be_read: impl Fn(&Round) -> bool,
 ) -> Option<RoundView> {
     let is_readable = || round.encoding_plan().is_some() && can_be_read(round);
@@ -334,8 +349,17 @@ fn round_view(
         },
         Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => return None,
     };
-    let (reported, lane) = (round.record.reports.get(&member).copied(), Lane::of(round));
-    Some(RoundView { uid: round.uid(), order: round.record.order, reseal: round.reseal(), reported, phase, lane })
+    let (reported, lane) = (round.record.reports.get(&member).copied(), Lane::of(round, memory));
+    let is_oversized = !round.is_shredded() && round.encoding_memory_bytes() > memory.budget_bytes;
+    Some(RoundView {
+        uid: round.uid(),
+        order: round.record.order,
+        reseal: round.reseal(),
+        reported,
+        phase,
+        lane,
+        is_oversized,
+    })
 }
 
 /// Whether a member that lacks a Ready encoding should make it again, and not only try to fetch it. Until a majority has stored

@@ -46,9 +46,9 @@ impl ApiError {
             Self::DiskFull { .. } => Reason::DiskFull,
             Self::UpgradePending { .. } => Reason::UpgradePending,
             Self::Fenced { .. } | Self::NodeRevoked => Reason::Fenced,
-            Self::GrantBudgetExceeded { .. } | Self::WithMemoryAdvice { .. } => Reason::MemoryBudgetExceeded,
-            Self::GrantShareExceeded { are_open: true, .. } | Self::InLine { .. } => Reason::TooManyOpenRounds,
-            Self::GrantShareExceeded { are_open: false, .. } => Reason::TooManyRounds,
+            Self::GrantBudgetExceeded { .. } => Reason::MemoryBudgetExceeded,
+            Self::GrantShareExceeded { are_open: true, .. } => Reason::TooManyOpenRounds,
+            Self::GrantShareExceeded { are_open: false, .. } | Self::TooManyRecords { .. } => Reason::TooManyRounds,
             Self::TooManyEndedRounds { .. } => Reason::TooManyEndedRounds,
             Self::Uninitialised => Reason::Uninitialised,
             Self::Removed { .. } => Reason::Removed,
@@ -78,8 +78,10 @@ const fn of_rejection(rejection: &Rejection) -> Reason {
         Rejection::SeriesMixed { .. } => Reason::SeriesMixed,
         Rejection::ListReplaced { .. } | Rejection::RollbackOutdated { .. } => Reason::ListReplaced,
         Rejection::ListInService { .. } => Reason::ListInService,
-        Rejection::RoundTooLarge { .. } | Rejection::TableTooLarge { .. } => Reason::RoundTooLarge,
-        Rejection::MemoryBudgetExceeded { .. } => Reason::MemoryBudgetExceeded,
+        Rejection::RoundTooLarge { .. } | Rejection::TableTooLarge { .. } | Rejection::ContentExceedsCeiling { .. } => {
+            Reason::RoundTooLarge
+        }
+        Rejection::MemoryBudgetExceeded { .. } | Rejection::RoundExceedsCeiling { .. } => Reason::MemoryBudgetExceeded,
         Rejection::TooManyRounds { .. } => Reason::TooManyRounds,
         Rejection::TooManyOpenRounds { .. } => Reason::TooManyOpenRounds,
         Rejection::InvalidRequest { .. } => Reason::InvalidRequest,

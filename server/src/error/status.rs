@@ -42,7 +42,6 @@ impl ApiError {
             Self::OnlyAtNodes { id }
             | Self::EncodingMismatch { id }
             | Self::RoundPlain { id }
-            | Self::InLine { id }
             | Self::HashedNotAccepted { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
             Self::SeriesNotFound { series } | Self::NotPublic { series, .. } => vec![("series", series.to_string())],
@@ -64,9 +63,7 @@ impl ApiError {
             Self::OffsetOutOfRange { offset, total } => {
                 vec![("offset", offset.to_string()), ("totalBytes", total.to_string())]
             }
-            Self::NotLeader { leader } | Self::OutcomeUnknown { leader } => {
-                leader.iter().map(|leader| ("leader", leader.clone())).collect()
-            }
+            Self::NotLeader { leader } | Self::OutcomeUnknown { leader } => of_leader(leader.as_deref()),
             Self::WrongCluster { ours: cluster }
             | Self::OtherFounding { ours: cluster }
             | Self::AlreadyInitialised { cluster } => {
@@ -83,12 +80,14 @@ impl ApiError {
             Self::MessageTooLarge { limit } => {
                 vec![("limit", limit.to_string()), ("setting", "limits.message_bytes".to_owned())]
             }
-            Self::LookupTooLarge { limit } | Self::TooManyEndedRounds { limit, .. } => {
+            Self::LookupTooLarge { limit }
+            | Self::TooManyRecords { limit }
+            | Self::TooManyEndedRounds { limit, .. } => {
                 vec![("limit", limit.to_string())]
             }
             Self::Revoked { credential } => vec![(REVOKED, (*credential).to_owned())],
-            Self::WithMemoryAdvice { refusal, .. } | Self::Temporary(refusal) => refusal.metadata(),
-            Self::GrantBudgetExceeded { id, bytes, limit, rounds, .. } => vec![
+            Self::Temporary(refusal) => refusal.metadata(),
+            Self::GrantBudgetExceeded { id, bytes, limit, rounds } => vec![
                 ("roundId", id.to_string()),
                 ("bytes", bytes.to_string()),
                 ("limit", limit.to_string()),
@@ -157,6 +156,10 @@ impl ApiError {
     }
 }
 
+fn of_leader(address: Option<&str>) -> Metadata {
+    Vec::from_iter(address.map(|address| ("leader", address.to_owned())))
+}
+
 fn of_round(round: &RoundName) -> Metadata {
     match round {
         RoundName::Id(id) => vec![("roundId", id.to_string())],
@@ -187,6 +190,13 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
         }
         Rejection::RoundTooLarge { id, bytes, limit } | Rejection::MemoryBudgetExceeded { id, bytes, limit } => {
             vec![("roundId", id.to_string()), ("bytes", bytes.to_string()), ("limit", limit.to_string())]
+        }
+        // With a `limit`, publishers would delete their rollback list, which does not help.
+        Rejection::RoundExceedsCeiling { id, bytes, ceiling } => {
+            vec![("roundId", id.to_string()), ("bytes", bytes.to_string()), ("ceiling", ceiling.to_string())]
+        }
+        Rejection::ContentExceedsCeiling { id, ceiling } => {
+            vec![("roundId", id.to_string()), ("ceiling", ceiling.to_string())]
         }
         Rejection::TooManyRounds { limit } | Rejection::TooManyOpenRounds { limit } => {
             vec![("limit", limit.to_string())]

@@ -22,7 +22,7 @@ use silhouette_proto::series_of;
 use super::Founding;
 use crate::{
     config::ContactTimeouts,
-    encoding::HeldRound,
+    encoding::LoadedRound,
     error::{ApiError, RoundName},
     ids::{RoundId, RoundUid},
     telemetry::ListFigures,
@@ -190,7 +190,7 @@ impl Catalogue {
     }
 
     /// Every round in memory, including each part of a list.
-    pub(super) fn held_parts(&self) -> impl Iterator<Item = &Arc<HeldRound>> {
+    pub(super) fn held_parts(&self) -> impl Iterator<Item = &Arc<LoadedRound>> {
         self.rounds.values().flat_map(Entry::held_parts)
     }
 

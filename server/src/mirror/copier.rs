@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     consensus::{Manifest, ReadyRound},
-    encoding::{Format, HeldRound},
+    encoding::{Format, LoadedRound},
     ids::{Digest, RoundId, RoundUid},
     state::{ValueType, loading_bytes},
 };
@@ -123,7 +123,7 @@ async fn download(
 
     let Description { plan, encoding_digest, hint_digest, .. } = description;
     let (encoding, hint) = ((encoding, Digest(encoding_digest)), (Some(hint), Digest(hint_digest)));
-    let held = spawn_blocking(move || HeldRound::read(uid, &Format::Table(plan), encoding, hint, threads)).await;
+    let held = spawn_blocking(move || LoadedRound::read(uid, &Format::Table(plan), encoding, hint, threads)).await;
     let held = held.map_err(|error| upstream.reject(error))?.map_err(|error| upstream.reject(error))?;
     Ok(MirroredRound { ready, held: Arc::new(held) })
 }

@@ -8,7 +8,7 @@ use std::{
 use tokio::{select, time::sleep};
 
 use super::{Mirror, log_dropped};
-use crate::encoding::{HeldRound, is_intact_in_memory};
+use crate::encoding::{LoadedRound, is_intact_in_memory};
 
 /// How soon a check lets go of a round that the mirror has dropped. Another copy may count on its memory.
 const RELEASE_INTERVAL: Duration = Duration::from_millis(100);
@@ -32,7 +32,7 @@ impl Mirror {
         }
     }
 
-    async fn is_damaged(&self, part: &Arc<HeldRound>) -> bool {
+    async fn is_damaged(&self, part: &Arc<LoadedRound>) -> bool {
         let is_held = || self.catalogue.borrow().held_parts().any(|held| Arc::ptr_eq(held, part));
         let dropped = async {
             while is_held() {

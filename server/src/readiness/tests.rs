@@ -31,7 +31,9 @@ impl Node {
                 commit: LogIndex(4),
                 applied: LogIndex(4),
                 confirmation: None,
-                rounds: BTreeMap::new(),
+                ready_rounds: 0,
+                held_rounds: 0,
+                missing_rounds: BTreeMap::new(),
                 load_obstacle: None,
                 disk_fault: None,
                 fence: None,
@@ -102,8 +104,9 @@ impl Node {
     }
 
     fn serves(&mut self, uid: u8, held: bool) {
-        let id = format!("r{uid}").parse().expect("a round id");
-        self.observation.rounds.insert(RoundUid([uid; 16]), ServedRound { id, held });
+        let (Observation { ready_rounds, missing_rounds, .. }, round) = (&mut self.observation, RoundUid([uid; 16]));
+        *ready_rounds += usize::from(missing_rounds.remove(&round).is_none());
+        missing_rounds.extend((!held).then_some((round, Absence::Pending)));
     }
 }
 
@@ -281,10 +284,17 @@ fn a_round_that_is_no_longer_served_does_not_affect_readiness() {
     node.serves(1, false);
     node.advance(65 * SECOND);
     assert_eq!(node.failing(), [CheckName::RoundsHeld]);
-    node.observation.rounds.clear();
+    node.observation.missing_rounds.clear();
     assert_eq!(node.failing(), []);
     node.serves(1, false);
     assert_eq!(node.failing(), []);
+}
+
+#[test]
+fn a_damaged_round_has_no_grace_period() {
+    let mut node = Node::ready();
+    node.observation.missing_rounds.insert(RoundUid([1; 16]), Absence::Damaged);
+    assert_eq!(node.failing(), [CheckName::RoundsHeld]);
 }
 
 #[test]

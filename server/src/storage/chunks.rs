@@ -100,9 +100,9 @@ pub(super) fn chunk_range(uid: RoundUid) -> (Vec<u8>, Vec<u8>) {
     (uid.0.to_vec(), to)
 }
 
-/// Reads the chunks of a state that is being restored. Damaged chunks are left out, since a member without them still counts
+/// Reads chunks for the state machine. Damaged chunks are left out, since a member without them still counts
 /// in its cluster.
-pub(super) struct TolerantReader<'a> {
+pub(crate) struct TolerantReader<'a> {
     store: &'a Store,
     /// The first damage.
     damage: Option<StorageError>,
@@ -111,11 +111,11 @@ pub(super) struct TolerantReader<'a> {
 }
 
 impl<'a> TolerantReader<'a> {
-    pub(super) fn of(store: &'a Store) -> Self {
+    pub(crate) fn of(store: &'a Store) -> Self {
         Self { store, damage: None, failure: None }
     }
 
-    pub(super) fn read(&mut self, key: &ChunkKey) -> Option<Bytes> {
+    pub(crate) fn read(&mut self, key: &ChunkKey) -> Option<Bytes> {
         if self.failure.is_some() {
             return None;
         }
@@ -127,12 +127,15 @@ impl<'a> TolerantReader<'a> {
         None
     }
 
-    /// Returns the reason to fence the member, if restoring the state has found `errors`.
-    pub(super) fn finish(self, errors: &[RestoreError]) -> Result<Option<Fence>, StorageError> {
+    /// Returns the reason to fence the member, if the state has found `errors`.
+    pub(crate) fn finish<'e>(
+        self,
+        errors: impl IntoIterator<Item = &'e RestoreError>,
+    ) -> Result<Option<Fence>, StorageError> {
         if let Some(failure) = self.failure {
             return Err(failure);
         }
-        Ok(errors.iter().find_map(|error| {
+        Ok(errors.into_iter().find_map(|error| {
             let why = self.damage.as_ref().map_or_else(|| error.to_string(), ToString::to_string);
             Some(Fence::PairsUnreadable { round: error.round()?, why })
         }))

@@ -3,7 +3,8 @@
 //! A database needs free space even to open or to delete something, and the disks of a cluster fill up together. So
 //! each node keeps a file that only reserves space. The node deletes it when a write fails because the disk is full:
 //! the space that this frees is enough to start again and to delete rounds. Before that happens, a node reports that
-//! its disk is nearly full, and the leader accepts no more rounds and pairs while most voters report this.
+//! its disk is nearly full, and the leader accepts no more rounds and pairs while most voters report this. It also refuses
+//! a round whose files would get them there, together with those that have yet to be written.
 
 use std::{
     fs::{self, File},
@@ -80,7 +81,7 @@ pub(super) struct Reserve {
     directory: PathBuf,
     /// Bytes written since the last check of the disk.
     unchecked_bytes: AtomicU64,
-    nearly_full: Arc<AtomicBool>,
+    spare_bytes: Arc<AtomicU64>,
     /// Whether a failure to reserve space was logged; some file systems do not support it.
     has_warned: AtomicBool,
 }
@@ -91,16 +92,17 @@ impl Reserve {
         let reserve = Self {
             directory: directory.to_owned(),
             unchecked_bytes: AtomicU64::new(0),
-            nearly_full: Arc::default(),
+            spare_bytes: Arc::new(AtomicU64::new(u64::MAX)),
             has_warned: AtomicBool::new(false),
         };
         reserve.check();
         reserve
     }
 
-    /// Whether the free space besides the reserve is smaller than the reserve.
-    pub(super) fn nearly_full(&self) -> &Arc<AtomicBool> {
-        &self.nearly_full
+    /// The bytes that the disk can take before it is nearly full: before the free space besides the reserve is smaller than the
+    /// reserve. It is `u64::MAX` if the disk does not say.
+    pub(super) fn spare_bytes(&self) -> &Arc<AtomicU64> {
+        &self.spare_bytes
     }
 
     /// Whether this many bytes are free besides the reserve, or the disk does not say.
@@ -144,8 +146,9 @@ impl Reserve {
 
     fn check(&self) -> Option<DiskSpace> {
         let space = DiskSpace::at(&self.directory)?;
-        let nearly_full = space.free_bytes + self.file_bytes() < 2 * space.reserved_bytes();
-        if self.nearly_full.swap(nearly_full, Ordering::Relaxed) != nearly_full {
+        let spare_bytes = (space.free_bytes + self.file_bytes()).saturating_sub(2 * space.reserved_bytes());
+        let nearly_full = spare_bytes == 0;
+        if (self.spare_bytes.swap(spare_bytes, Ordering::Relaxed) == 0) != nearly_full {
             let free = space.free_bytes;
             if nearly_full {
                 tracing::warn!(free, "disk nearly full: delete rounds or enlarge the disk");

@@ -37,6 +37,8 @@ pub(crate) struct Keyring {
     states: RwLock<HashMap<RoundUid, KeyState>>,
     /// Held while a key is made or erased. Otherwise a key that is made again could get the block that is being freed.
     changing: Mutex<()>,
+    /// For encodings: the rounds whose keys were read or created since [`Keyring::take_new`] was last called.
+    new: Mutex<Vec<RoundUid>>,
     /// Whether no more keys may be created.
     closed: AtomicBool,
 }
@@ -51,7 +53,8 @@ impl Keyring {
         let file = Arc::new(file);
         let mut keyring = |purpose| {
             let own = keys.extract_if(.., |((found, _), _)| *found == purpose);
-            let states = own.map(|((_, uid), key)| (uid, KeyState::Present(Arc::new(key)))).collect();
+            let states: HashMap<_, _> = own.map(|((_, uid), key)| (uid, KeyState::Present(Arc::new(key)))).collect();
+            let new = Mutex::new(states.keys().copied().filter(|_| purpose == Purpose::Encoding).collect());
             let (directory, file) = (directory.to_owned(), Arc::clone(&file));
             Self {
                 directory,
@@ -59,6 +62,7 @@ impl Keyring {
                 file,
                 states: RwLock::new(states),
                 changing: Mutex::new(()),
+                new,
                 closed: AtomicBool::new(false),
             }
         };
@@ -106,7 +110,15 @@ impl Keyring {
         }
         self.file.store(&keys).map_err(StorageError::file("write", self.file.path()))?;
         self.states.write().extend(keys.into_iter().map(|((_, uid), key)| (uid, KeyState::Present(Arc::new(key)))));
+        if self.purpose == Purpose::Encoding {
+            self.new.lock().extend(rounds);
+        }
         Ok(())
+    }
+
+    /// The rounds that have got the key of their encoding since the last call; at first, all that have one.
+    pub(crate) fn take_new(&self) -> Vec<RoundUid> {
+        std::mem::take(&mut self.new.lock())
     }
 
     /// Whether the file of keys has been removed, replaced or truncated while it was open.

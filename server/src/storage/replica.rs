@@ -231,14 +231,6 @@ impl Store {
         Ok((state, reader.finish(&damage)?))
     }
 
-    /// Builds the key indexes of a snapshot's state, which has replaced the `previous` one. Returns why the member lacks
-    /// some of the pairs, if it does.
-    pub(crate) fn build_indexes(&self, state: &State, previous: State) -> Result<Option<Fence>, StorageError> {
-        let mut reader = TolerantReader::of(self);
-        let damage = state.build_indexes(Some(previous), |key| reader.read(key));
-        reader.finish(&damage)
-    }
-
     /// Replaces the `stored` state with another one, and empties the log. Both take effect with one synced write.
     ///
     /// The records of all tombstones would make that write very large, so it leaves out those that are stored already.

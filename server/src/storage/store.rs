@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File},
     path::Path,
-    sync::{Arc, OnceLock, atomic::AtomicBool},
+    sync::{Arc, OnceLock, atomic::AtomicU64},
     time::Duration,
 };
 
@@ -161,9 +161,9 @@ impl Store {
         fault.cause != FaultCause::DiskFull || self.reserve.make_room()
     }
 
-    /// Whether little more than the reserved space is left on the disk.
-    pub(crate) fn nearly_full(&self) -> &Arc<AtomicBool> {
-        self.reserve.nearly_full()
+    /// The bytes that the disk can take until little more than the reserved space is left.
+    pub(crate) fn spare_bytes(&self) -> &Arc<AtomicU64> {
+        self.reserve.spare_bytes()
     }
 
     /// Whether the key of a round exists, so that its secrets can still be read here.

@@ -113,7 +113,7 @@ impl Cluster {
         let phase = |member: &State| member.round(UID).map(|round| round.phase().name());
         let before = phase(&self.members[0]);
         for member in &mut self.members {
-            drop(member.apply(index, entry.clone()));
+            drop(member.apply(index, entry.clone(), |_| None));
         }
         let after = phase(&self.members[0]);
         if before == Some(PhaseName::Open) && after != before {

@@ -11,9 +11,11 @@ mod figures;
 mod format;
 mod limits;
 mod lists;
+mod memory;
 mod mirror;
 mod requests;
 mod retrieval;
+mod round_counts;
 mod rounds;
 mod system;
 

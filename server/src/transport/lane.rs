@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -52,8 +52,8 @@ pub(super) struct Observer {
     removed: watch::Sender<bool>,
     /// Cancelled once a peer has reported that this member's cluster was given up.
     pub(super) given_up: CancellationToken,
-    /// Whether this member's disk is nearly full, as reported in its requests.
-    pub(super) disk_nearly_full: OnceLock<Arc<AtomicBool>>,
+    /// The bytes that this member's disk can take before it is nearly full, as reported in its requests.
+    pub(super) disk_spare_bytes: OnceLock<Arc<AtomicU64>>,
 }
 
 impl Observer {
@@ -63,7 +63,7 @@ impl Observer {
             refused: OnceLock::new(),
             removed: watch::Sender::new(false),
             given_up: CancellationToken::new(),
-            disk_nearly_full: OnceLock::new(),
+            disk_spare_bytes: OnceLock::new(),
         }
     }
 
@@ -242,9 +242,12 @@ impl Sender {
             bytes += message.len();
             messages.push(message);
         }
-        let disk_nearly_full =
-            self.observer.disk_nearly_full.get().is_some_and(|is_full| is_full.load(Ordering::Relaxed));
-        ExchangeRequest { header: Some(PeerHeader { disk_nearly_full, ..self.header.clone() }), messages }
+        let disk_spare_bytes = self.observer.disk_spare_bytes.get().map(|bytes| bytes.load(Ordering::Relaxed));
+        let disk_nearly_full = disk_spare_bytes == Some(0);
+        ExchangeRequest {
+            header: Some(PeerHeader { disk_nearly_full, disk_spare_bytes, ..self.header.clone() }),
+            messages,
+        }
     }
 
     /// The next message; `None` once the queue is closed.

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -212,16 +212,17 @@ async fn the_number_of_self_announced_peers_is_bounded() {
 }
 
 #[tokio::test]
-async fn peers_learn_whether_the_disk_is_nearly_full() {
+async fn peers_learn_how_much_the_disk_can_take() {
     let (address, mut batches) = collector(false).await;
     let (transport, _reports) = transport(&address);
-    let nearly_full = Arc::new(AtomicBool::new(false));
-    transport.share_disk_state(Arc::clone(&nearly_full));
-    for full in [false, true, false] {
-        nearly_full.store(full, Ordering::Relaxed);
+    let spare_bytes = Arc::new(AtomicU64::new(0));
+    transport.share_disk_state(Arc::clone(&spare_bytes));
+    for (bytes, is_full) in [(7, false), (0, true), (9, false)] {
+        spare_bytes.store(bytes, Ordering::Relaxed);
         transport.send(vec![message(MessageType::MsgHeartbeat, 1, 0)]);
         let batch = timeout(TIME_LIMIT, batches.recv()).await.expect("in time").expect("a batch");
-        assert_eq!(batch.header.expect("a header").disk_nearly_full, full);
+        let header = batch.header.expect("a header");
+        assert_eq!((header.disk_spare_bytes, header.disk_nearly_full), (Some(bytes), is_full));
     }
 }
 

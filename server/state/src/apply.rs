@@ -6,19 +6,15 @@ mod members;
 mod publish;
 mod report;
 
-use std::{borrow::Cow, collections::BTreeMap, mem, sync::Arc};
+use std::{borrow::Cow, collections::BTreeMap, mem};
 
-use parking_lot::Mutex;
+use bytes::Bytes;
 use publish::Decision;
 
 use super::{
-    ApplyResult, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers, FieldViolation,
-    Limits, Phase, PhaseName, Publication, Rejection, Reply, Round, RoundRecord, RoundSecret, RoundSpec, Sealing,
-    Seeds, State,
-    admission::{plain_bytes, reservation},
-    encoding_plan::EncodingPlanError,
-    index::KeyIndex,
-    round::Totals,
+    ApplyResult, ChunkKey, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers, Limits,
+    Phase, PhaseName, Publication, Rejection, Reply, RestoreError, Round, RoundRecord, RoundSecret, RoundSpec, Sealing,
+    Seeds, State, chunk_reader::ChunkReader, index::KeyIndex, memory::plain_bytes, round::Totals,
 };
 use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid, WorkerName};
 
@@ -27,6 +23,14 @@ use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid, WorkerName}
 pub struct PreparedEntry {
     time: ClusterTime,
     work: Work,
+    damage: Option<RestoreError>,
+}
+
+impl PreparedEntry {
+    /// The first chunk that the entry needed and could not read. Its outcome may then differ from that on other members.
+    pub fn damage(&self) -> Option<&RestoreError> {
+        self.damage.as_ref()
+    }
 }
 
 enum Work {
@@ -54,7 +58,7 @@ struct Changes {
     index: LogIndex,
     effects: Vec<PendingEffect>,
     /// Key indexes that are no longer needed.
-    dropped_indexes: Vec<Arc<Mutex<KeyIndex>>>,
+    dropped_indexes: Vec<KeyIndex>,
 }
 
 enum PendingEffect {
@@ -93,35 +97,46 @@ impl Changes {
 }
 
 impl State {
-    /// Applies a committed entry.
-    pub fn apply(&mut self, index: LogIndex, entry: Entry) -> ApplyResult {
-        let prepared = self.prepare(entry);
+    /// Applies a committed entry. `read` returns a chunk that an earlier entry has stored.
+    pub fn apply(
+        &mut self,
+        index: LogIndex,
+        entry: Entry,
+        read: impl FnMut(&ChunkKey) -> Option<Bytes>,
+    ) -> ApplyResult {
+        let prepared = self.prepare(entry, read);
         self.apply_prepared(index, prepared).finish()
     }
 
     /// The first step of [`State::apply`], which does all the work that grows with the number of pairs. Others may read
     /// the state meanwhile. The result must be applied before anything else changes the state.
-    pub fn prepare(&self, Entry { time, command }: Entry) -> PreparedEntry {
+    pub fn prepare(
+        &self,
+        Entry { time, command }: Entry,
+        mut read: impl FnMut(&ChunkKey) -> Option<Bytes>,
+    ) -> PreparedEntry {
+        let mut reader = ChunkReader::new(&mut read);
         let now = self.clock().max(time);
         let (decision, seeds) = match command {
             Command::AppendChunk { uid, worker, upload, sequence, pairs } => {
-                (self.append_chunk(uid, publish::Chunk { worker, upload, sequence, encoded: pairs }, now), None)
+                let chunk = publish::Chunk { worker, upload, sequence, encoded: pairs };
+                (self.append_chunk(uid, chunk, now, &mut reader), None)
             }
             Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest, seeds } => {
                 let commit = publish::Commit { worker, upload, chunks, pairs, digest, chunks_digest };
-                (self.commit_publication(uid, commit), seeds)
+                (self.commit_publication(uid, commit, &mut reader), seeds)
             }
             Command::Publish { uid, worker, upload, pairs, seeds, digest } => {
                 let chunk = publish::Chunk { worker, upload, sequence: 0, encoded: pairs };
-                (self.publish(uid, chunk, digest, now), Some(seeds))
+                (self.publish(uid, chunk, digest, now, &mut reader), Some(seeds))
             }
             Command::AbortPublication { uid, worker, upload, idle_since } => {
                 (Ok(self.abort_publication(uid, worker, upload, idle_since)), None)
             }
-            command => return PreparedEntry { time, work: Work::Command(command) },
+            command => return PreparedEntry { time, work: Work::Command(command), damage: None },
         };
         let decision = decision.unwrap_or_else(|rejection| Decision::only(Err(rejection)));
-        PreparedEntry { time, work: Work::Decided(decision, seeds) }
+        PreparedEntry { time, work: Work::Decided(decision, seeds), damage: reader.into_damage() }
     }
 
     /// The second step of [`State::apply`], and the only one that needs the state to itself.
@@ -214,6 +229,9 @@ impl State {
     fn revise(&mut self, uid: RoundUid, effect: Effect, changes: &mut Changes) {
         let Some(round) = self.rounds.get_mut(&uid) else { return };
         round.record.revision = changes.index;
+        if matches!(round.phase(), Phase::Open) {
+            round.update_charge(&self.cluster.limits);
+        }
         self.lookup.update(round, &self.cluster.limits);
         self.shrink(uid);
         if !changes.contains(&effect) {
@@ -224,7 +242,7 @@ impl State {
     /// Like [`State::save`], for a round that has entered another phase.
     fn save_phase_change(&mut self, uid: RoundUid, changes: &mut Changes) {
         if let Some(round) = self.rounds.get_mut(&uid) {
-            round.reserve(&self.cluster.limits);
+            round.update_sizes(&self.cluster.limits);
             round.is_phase_restored = false;
         }
         self.save(uid, changes);
@@ -236,11 +254,6 @@ impl Round {
     /// if the round recorded no type, two later workers could publish different ones.
     pub fn adopts_row_type_of(&self, requested: &RoundSpec) -> bool {
         self.phase().name() == PhaseName::Open && self.spec().row_type.is_none() && requested.row_type.is_some()
-    }
-
-    /// Updates the memory that the round reserves in its current phase, in a cluster founded with these limits.
-    pub(super) fn reserve(&mut self, founding: &Limits) {
-        self.reserved = self.reservation(self.record.limits.as_deref().unwrap_or(founding));
     }
 }
 
@@ -266,7 +279,7 @@ impl State {
         }
         self.check_new_round(&id, &spec, self.clock())?;
 
-        let (limits, is_small) = (self.limits_for(&spec), spec.starts_small());
+        let (limits, is_small) = (self.limits_for(&spec), self.starts_small(&spec));
         let order = self.cluster.rounds_started;
         self.cluster.rounds_started += 1;
         let record =
@@ -277,7 +290,7 @@ impl State {
     }
 
     fn grow(&mut self, uid: RoundUid, changes: &mut Changes) -> Result<Reply, Rejection> {
-        let Some(round) = self.live_round(uid).filter(|round| round.may_grow()) else { return Ok(Reply::Done) };
+        let Some(round) = self.live_round(uid).filter(|round| self.may_grow(round)) else { return Ok(Reply::Done) };
         self.admit(round.id(), self.growth_bytes(round))?;
         let now = self.clock();
         let round = self.live_round_mut(uid)?;
@@ -303,9 +316,7 @@ impl State {
         self.check_series(id, spec)?;
         self.check_seed(id, spec)?;
         self.check_room(1)?;
-        let limits = self.limits_for(spec);
-        let reserved = reservation(spec, limits.as_deref().unwrap_or(&self.cluster.limits));
-        self.admit(id, reserved.map_err(|error| unencodable_spec(&error))?)
+        self.check_memory(id, spec, 0)
     }
 
     /// Rejects this many new rounds, of which one is open at a time, if the cluster would have too many.
@@ -314,17 +325,11 @@ impl State {
         if self.live_round_count() + rounds > max_rounds as usize {
             return Err(Rejection::TooManyRounds { limit: max_rounds });
         }
-        if self.unfinished_rounds().count() >= max_open_rounds as usize {
+        if self.unfinished_round_count() >= max_open_rounds as usize {
             return Err(Rejection::TooManyOpenRounds { limit: max_open_rounds });
         }
         Ok(())
     }
-}
-
-/// Rejects a spec that is within the limits but cannot be encoded: too many pairs for values of that length.
-fn unencodable_spec(error: &EncodingPlanError) -> Rejection {
-    let sentence = format!("too many pairs for values of this length: {error}");
-    Rejection::InvalidRequest { violations: vec![FieldViolation { field: "max_pairs", sentence }] }
 }
 
 impl State {
@@ -376,7 +381,7 @@ impl State {
         // The last worker may have published, or members agreed, since the leader proposed this.
         let still_due = match (round.phase(), expected) {
             (Phase::Open, ExpectedPhase::Open) => round.has_missed_deadline(at),
-            (Phase::Open, ExpectedPhase::Small) => round.may_grow(),
+            (Phase::Open, ExpectedPhase::Small) => self.may_grow(round),
             (Phase::Sealed(sealing), ExpectedPhase::Sealed { reseal }) => {
                 sealing.reseal == reseal && self.is_without_agreement(round, sealing, at)
             }
@@ -402,7 +407,7 @@ impl Round {
     }
 
     fn drop_index(&mut self, changes: &mut Changes) {
-        changes.dropped_indexes.push(mem::take(&mut self.index));
+        changes.dropped_indexes.extend(self.index.lock().take().map(|index| *index));
     }
 
     /// Drops all pairs and everything derived from them, because they will not be encoded.

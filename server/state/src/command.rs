@@ -87,7 +87,7 @@ pub enum Command {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         digest: Option<Digest>,
     },
-    /// Gives a round that has started small its whole reservation, if that fits.
+    /// Below cluster version 9: gives a round that has started small its whole reservation, if that fits.
     Grow { uid: RoundUid },
     /// Drops the staged chunks if the upload has been idle since `idle_since`.
     AbortPublication {
@@ -180,7 +180,7 @@ pub struct Pruning {
 pub enum ExpectedPhase {
     /// Open, and past its deadline.
     Open,
-    /// Open, and not grown.
+    /// Open, and not grown. Only leaders of 0.10 fail such a round.
     Small,
     /// Members encode this sealing.
     Sealed { reseal: u32 },
@@ -238,6 +238,11 @@ impl Command {
             | Self::Seal { uid, .. } => Some(*uid),
             _ => None,
         }
+    }
+
+    /// The round whose key index the command may use.
+    pub fn indexed_round(&self) -> Option<RoundUid> {
+        self.secret_round().filter(|_| !matches!(self, Self::Seal { .. }))
     }
 
     /// All kinds of commands.

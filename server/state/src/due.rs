@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{AgreedEncoding, Command, ExpectedPhase, OnDeadline, Phase, Round, Sealing, State, member::Verdict};
+use super::{
+    AgreedEncoding, Command, ExpectedPhase, Limits, OnDeadline, Phase, Round, Sealing, State, member::Verdict,
+};
 use crate::ids::{ClusterTime, MemberId, RoundUid};
 
 /// What a leader knows beyond the state.
@@ -14,6 +16,7 @@ pub struct LeaderView {
 
 /// Something to propose. Proposing it twice does no harm.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "most are commands, and few exist at a time")]
 pub enum Due {
     Command(Command),
     /// A sealing with fresh seeds; [`State::seal_plan`] creates its plan.
@@ -27,9 +30,11 @@ impl State {
     /// What the leader has to propose at `now`: first for live rounds, in the order in which they were started, then
     /// for ended ones.
     pub fn due(&self, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
-        let expired = self.lookup.retained().take_while(|(until, _)| *until <= now);
+        let has_passed = |(time, _): &(ClusterTime, RoundUid)| *time <= now;
+        let timed =
+            self.lookup.open_timers().take_while(has_passed).chain(self.lookup.retained().take_while(has_passed));
         let mut rounds: Vec<_> =
-            self.unshredded_rounds().chain(expired.filter_map(|(_, uid)| self.live_round(uid))).collect();
+            self.closing_rounds().chain(timed.filter_map(|(_, uid)| self.live_round(uid))).collect();
         rounds.sort_unstable_by_key(|round| (round.is_ended(), round.record.order));
         rounds.into_iter().flat_map(|round| self.due_of(round, now, view)).collect()
     }
@@ -123,7 +128,7 @@ impl State {
     }
 
     pub fn rounds_with_overdue_pairs(&self) -> impl Iterator<Item = &Round> {
-        self.unshredded_rounds().filter(|round| self.has_overdue_pairs(round))
+        self.closing_rounds().filter(|round| self.has_overdue_pairs(round))
     }
 
     /// When the next timer fires; `None` if none is armed and an idle leader need not log ticks.
@@ -131,7 +136,8 @@ impl State {
     /// The names of ended rounds do not count, since they need far fewer ticks; see `State::next_reuse`.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
         let expiry = self.lookup.retained().next().map(|(until, _)| until);
-        self.unshredded_rounds().filter_map(|round| self.next_deadline_of(round)).chain(expiry).min()
+        let of_open = self.lookup.open_timers().next().map(|(at, _)| at.max(self.clock()));
+        self.closing_rounds().filter_map(|round| self.next_deadline_of(round)).chain(of_open).chain(expiry).min()
     }
 
     /// The next timer of a round that is not shredded.
@@ -139,11 +145,7 @@ impl State {
         let limits = self.limits();
         let at_once = self.clock();
         match round.phase() {
-            Phase::Open if round.is_complete() => Some(at_once),
-            Phase::Open => {
-                let idle = round.staging.first().map(|(since, _)| since.after(limits.staging_idle_ms));
-                idle.into_iter().chain(round.deadline()).min()
-            }
+            Phase::Open => round.open_timer(limits),
             Phase::Sealed(sealing) => sealing.disagreed_at.map(|since| since.after(limits.reseal_wait_ms)),
             Phase::Ready(agreed) => round.retained_until().into_iter().chain(self.end_of_grace(agreed)).min(),
             Phase::Failed { .. } | Phase::Ended { .. } => Some(at_once),
@@ -152,6 +154,15 @@ impl State {
 }
 
 impl Round {
+    /// When the leader next has to propose something for this round, if it is open.
+    pub(super) fn open_timer(&self, limits: &Limits) -> Option<ClusterTime> {
+        if !matches!(self.phase(), Phase::Open) {
+            return None;
+        }
+        let idle = self.staging.first().map(|(since, _)| since.after(limits.staging_idle_ms));
+        idle.into_iter().chain(self.deadline()).chain(self.is_complete().then_some(self.record.started_at)).min()
+    }
+
     fn is_past_deadline(&self, now: ClusterTime) -> bool {
         self.deadline().is_some_and(|deadline| deadline <= now)
     }

@@ -17,6 +17,9 @@ const BUDGET_BYTES_PER_ENDED_ROUND: u64 = 3_000;
 /// A start waits for a round to end, or for a name to be freed, if that is expected within this time.
 pub const SOON_MS: u64 = 10_000;
 
+/// A round that has just ended is looked for among this many, those that have changed last.
+const RECENT_CHANGES: usize = 2_048;
+
 impl State {
     /// A round in any phase, including [`Phase::Ended`]. Calls from users need [`State::live_round`].
     pub fn round(&self, uid: RoundUid) -> Option<Cow<'_, Round>> {
@@ -58,11 +61,11 @@ impl State {
 
     /// Whether one of the selected rounds expires soon, or has just ended, which suggests that workers delete rounds as they go.
     pub fn are_rounds_ending(&self, now: ClusterTime, is_selected: impl Fn(&RoundId) -> bool) -> bool {
-        let expires_soon = |round: &Round| round.retained_until().is_some_and(|until| until <= now.after(SOON_MS));
+        let expiring = self.lookup.retained().take_while(|(until, _)| *until <= now.after(SOON_MS));
         let has_just_ended =
-            |round: &Round| matches!(round.phase(), Phase::Ended { at, .. } if now < at.after(SOON_MS));
-        let mut latest_first = self.rounds_changed_after(LogIndex(0)).rev();
-        latest_first.any(|round| (expires_soon(&round) || has_just_ended(&round)) && is_selected(round.id()))
+            |round: &Cow<'_, Round>| matches!(round.phase(), Phase::Ended { at, .. } if now < at.after(SOON_MS));
+        let ended = self.rounds_changed_after(LogIndex(0)).rev().take(RECENT_CHANGES).filter(has_just_ended);
+        expiring.filter_map(|(_, uid)| self.round(uid)).chain(ended).any(|round| is_selected(round.id()))
     }
 
     /// When the next name of an ended round may be reused.

@@ -5,6 +5,8 @@
 //! claims nothing, though: other uploads with the same key list it as *shared*, and whichever commits first takes it
 //! over. So a commit only has to visit the shared keys.
 //!
+//! The keys of an upload that is dropped stay in the tables, where they belong to nobody, since finding them would take its chunks.
+//!
 //! Volatile: it is rebuilt from the chunks.
 
 mod owners;
@@ -15,9 +17,8 @@ use std::{
     hash::{BuildHasher, BuildHasherDefault, Hasher, RandomState},
 };
 
-use bytes::Bytes;
 use owners::Owners;
-use silhouette_proto::{PairSlices, chunk_pairs, chunks_digest, content_digest_of_chunks};
+use silhouette_proto::{PairSlices, chunks_digest_of_hashes};
 use siphasher::sip128::SipHasher13;
 
 use super::UserKey;
@@ -26,8 +27,6 @@ use crate::ids::{Digest, WorkerName};
 /// The keys of an open round.
 #[derive(Default)]
 pub(super) struct KeyIndex {
-    /// Whether keys are missing, because a chunk could not be read when the index was built.
-    pub(super) is_incomplete: bool,
     hash: KeyHash,
     /// If several workers have published a key, it belongs to any one of them.
     owners: Owners,
@@ -35,7 +34,13 @@ pub(super) struct KeyIndex {
     staged: HashMap<UploadNumber, StagedKeys>,
     staging: BTreeMap<WorkerName, UploadNumber>,
     last_number: UploadNumber,
+    /// How many keys all uploads have staged, and how many of those belong to uploads that were dropped.
+    staged_keys: usize,
+    dropped_keys: usize,
 }
+
+/// Between 27 and 53 bytes of the tables go to each key.
+const TYPICAL_BYTES_PER_KEY: u64 = 40;
 
 /// Identifies an upload within the index; never 0.
 type UploadNumber = u32;
@@ -45,14 +50,9 @@ type UploadNumber = u32;
 struct StagedKeys {
     /// Those of its keys that do not belong to it.
     shared: HashSet<KeyDigest, BuildHasherDefault<PrefixHasher>>,
-    /// The chunks themselves, in order: a conflict found at the commit must name the key.
-    chunks: Vec<Bytes>,
-}
-
-/// A key that another worker has published.
-pub(super) struct Conflict {
-    pub(super) key: UserKey,
-    pub(super) worker: WorkerName,
+    keys: usize,
+    /// The hash of each chunk, in order.
+    hashes: Vec<blake3::Hash>,
 }
 
 impl KeyIndex {
@@ -62,7 +62,7 @@ impl KeyIndex {
         &mut self,
         worker: &WorkerName,
         starts_over: bool,
-        chunk: Bytes,
+        chunk: &[u8],
         pairs: &[PairSlices<'_>],
     ) -> Result<(), UserKey> {
         let continued = self.staging.get(worker).copied().filter(|_| !starts_over);
@@ -78,7 +78,9 @@ impl KeyIndex {
             self.staged.extend(continued.map(|number| (number, staged)));
             return Err(UserKey::new(pairs[duplicate].0));
         }
-        staged.chunks.push(chunk);
+        staged.hashes.push(blake3::hash(chunk));
+        staged.keys += pairs.len();
+        self.staged_keys += pairs.len();
         if continued.is_none() {
             self.unstage(worker);
             self.staging.insert(worker.clone(), number);
@@ -88,12 +90,23 @@ impl KeyIndex {
     }
 
     fn unused_number(&mut self) -> UploadNumber {
-        loop {
-            self.last_number = self.last_number.wrapping_add(1).max(1);
-            if !self.staged.contains_key(&self.last_number) && !self.publishers.contains_key(&self.last_number) {
-                return self.last_number;
-            }
-        }
+        self.last_number += 1;
+        self.last_number
+    }
+
+    /// Whether it should be built anew: most of its keys belong to nobody, or half of the numbers for uploads are used up.
+    pub(super) fn is_wasteful(&self) -> bool {
+        2 * self.dropped_keys > self.staged_keys || self.last_number > UploadNumber::MAX / 2
+    }
+
+    /// The memory that it takes.
+    pub(super) fn bytes(&self) -> u64 {
+        let shared_keys: usize = self.staged.values().map(|staged| staged.shared.capacity()).sum();
+        (self.owners.bytes() + shared_keys * size_of::<KeyDigest>()) as u64
+    }
+
+    pub(super) fn expected_bytes(keys: u64) -> u64 {
+        keys.saturating_mul(TYPICAL_BYTES_PER_KEY)
     }
 
     /// Adds a key to an upload; `false` if the upload has it already.
@@ -101,7 +114,18 @@ impl KeyIndex {
         if staged.shared.contains(&key) {
             return false;
         }
-        self.owners.claim(key, number).is_none_or(|owner| owner != number && staged.shared.insert(key))
+        match self.owners.claim(key, number) {
+            None => true,
+            Some(owner) if owner == number => false,
+            Some(owner) if self.staged.contains_key(&owner) || self.publishers.contains_key(&owner) => {
+                staged.shared.insert(key)
+            }
+            Some(_) => {
+                self.owners.remove(&key);
+                self.owners.claim(key, number);
+                true
+            }
+        }
     }
 
     fn remove(&mut self, key: &KeyDigest, number: UploadNumber, staged: &mut StagedKeys) {
@@ -112,10 +136,7 @@ impl KeyIndex {
 
     /// Drops the keys that `worker` has staged.
     pub(super) fn unstage(&mut self, worker: &WorkerName) {
-        let Some((number, mut staged)) = self.take(worker) else { return };
-        for (key, _) in pairs_in(&std::mem::take(&mut staged.chunks)) {
-            self.remove(&self.hash.digest(key), number, &mut staged);
-        }
+        self.dropped_keys += self.take(worker).map_or(0, |(_, staged)| staged.keys);
     }
 
     fn take(&mut self, worker: &WorkerName) -> Option<(UploadNumber, StagedKeys)> {
@@ -126,18 +147,9 @@ impl KeyIndex {
         self.staged.get(self.staging.get(worker)?)
     }
 
-    fn chunks_of(&self, worker: &WorkerName) -> &[Bytes] {
-        self.staged_by(worker).map_or(&[], |staged| &staged.chunks)
-    }
-
-    /// The content digest of what `worker` has staged. It takes many times as long as [`KeyIndex::chunks_digest`].
-    pub(super) fn content_digest(&self, worker: &WorkerName) -> Digest {
-        Digest(content_digest_of_chunks(self.chunks_of(worker)))
-    }
-
     /// The digest of the chunks that `worker` has staged.
     pub(super) fn chunks_digest(&self, worker: &WorkerName) -> Digest {
-        Digest(chunks_digest(self.chunks_of(worker)))
+        Digest(chunks_digest_of_hashes(self.staged_by(worker).into_iter().flat_map(|staged| staged.hashes.clone())))
     }
 
     fn publisher(&self, key: &KeyDigest) -> Option<&WorkerName> {
@@ -150,16 +162,9 @@ impl KeyIndex {
         shared.filter(|key| self.publisher(key).is_some()).count() as u64
     }
 
-    /// The first staged pair of `worker` whose key another worker has published.
-    pub(super) fn conflict(&self, worker: &WorkerName) -> Option<Conflict> {
-        if self.repeated(worker) == 0 {
-            return None;
-        }
-        // Sets have no order, and every member must name the same key, so search again in upload order.
-        pairs_in(self.chunks_of(worker)).find_map(|(key, _)| {
-            let worker = self.publisher(&self.hash.digest(key))?.clone();
-            Some(Conflict { key: UserKey::new(key), worker })
-        })
+    /// A worker that has published this key.
+    pub(super) fn publisher_of(&self, key: &[u8]) -> Option<&WorkerName> {
+        self.publisher(&self.hash.digest(key))
     }
 
     /// Publishes the staged keys of `worker`.
@@ -174,11 +179,6 @@ impl KeyIndex {
             }
         }
     }
-}
-
-/// The pairs of chunks that were checked when they were staged.
-fn pairs_in(chunks: &[Bytes]) -> impl Iterator<Item = PairSlices<'_>> {
-    chunks.iter().flat_map(|chunk| chunk_pairs(chunk).map_while(Result::ok))
 }
 
 impl fmt::Debug for KeyIndex {
@@ -225,9 +225,6 @@ impl Hasher for PrefixHasher {
 
 #[cfg(test)]
 mod tests {
-    use prost::Message;
-    use silhouette_proto::v1::{Pair, PublishChunk};
-
     use super::*;
 
     fn worker(name: &str) -> WorkerName {
@@ -235,10 +232,8 @@ mod tests {
     }
 
     fn stage(index: &mut KeyIndex, name: &str, starts_over: bool, keys: &[&'static str]) -> Result<(), UserKey> {
-        let pairs = keys.iter().map(|key| Pair { key: (*key).into(), value: "v".into() }).collect();
-        let chunk = Bytes::from(PublishChunk { sequence: 0, pairs }.encode_to_vec());
-        let pairs: Vec<_> = chunk_pairs(&chunk).collect::<Result<_, _>>().expect("a chunk");
-        index.stage(&worker(name), starts_over, chunk.clone(), &pairs)
+        let pairs: Vec<_> = keys.iter().map(|key| (key.as_bytes(), &b"v"[..])).collect();
+        index.stage(&worker(name), starts_over, keys.concat().as_bytes(), &pairs)
     }
 
     #[test]
@@ -258,7 +253,7 @@ mod tests {
             let keys: Vec<_> = (256 * chunk..256 * (chunk + 1)).map(u32::to_le_bytes).collect();
             let pairs: Vec<_> = keys.iter().map(|key| (&key[..], &[][..])).collect();
             let before = capacities(&index);
-            index.stage(&worker("w"), false, Bytes::new(), &pairs).expect("stages");
+            index.stage(&worker("w"), false, &[], &pairs).expect("stages");
             let grown = before.into_iter().zip(capacities(&index)).filter(|(before, after)| before != after);
             let (moved, all) = (grown.map(|(before, _)| before).sum::<usize>(), 256 * chunk as usize);
             assert!(all < 50_000 || moved < all / 8, "{moved} of {all} keys were moved");
@@ -275,15 +270,23 @@ mod tests {
     }
 
     #[test]
-    fn a_conflict_names_the_first_key_of_the_upload_and_its_publisher() {
+    fn only_published_keys_have_a_publisher() {
         let mut index = KeyIndex::default();
         stage(&mut index, "first", true, &["x", "y", "z"]).expect("stages");
-        stage(&mut index, "second", true, &["a", "b"]).expect("stages");
-        stage(&mut index, "second", false, &["z", "y", "x"]).expect("staged keys claim nothing");
-        assert!(index.conflict(&worker("second")).is_none());
+        stage(&mut index, "second", true, &["a", "z", "y"]).expect("staged keys claim nothing");
+        assert_eq!((index.repeated(&worker("second")), index.publisher_of(b"z")), (0, None));
         index.publish(&worker("first"));
-        let conflict = index.conflict(&worker("second")).expect("conflicts");
-        assert_eq!((conflict.key.expose(), conflict.worker), (&b"z"[..], worker("first")));
+        assert_eq!((index.repeated(&worker("second")), index.publisher_of(b"z")), (2, Some(&worker("first"))));
+    }
+
+    #[test]
+    fn an_index_is_wasteful_once_most_of_its_keys_were_dropped() {
+        let mut index = KeyIndex::default();
+        stage(&mut index, "w", true, &["a", "b"]).expect("stages");
+        stage(&mut index, "w", true, &["c", "d"]).expect("stages");
+        assert!(!index.is_wasteful());
+        stage(&mut index, "w", true, &["a", "b"]).expect("dropped keys belong to nobody");
+        assert!(index.is_wasteful());
     }
 
     #[test]
@@ -296,7 +299,7 @@ mod tests {
         assert!(stage(&mut index, "second", false, &["a"]).is_err());
         stage(&mut index, "third", true, &["a"]).expect("stages");
         index.publish(&worker("second"));
-        assert_eq!(index.conflict(&worker("third")).expect("conflicts").worker, worker("second"));
+        assert_eq!((index.repeated(&worker("third")), index.publisher_of(b"a")), (1, Some(&worker("second"))));
         index.unstage(&worker("third"));
         stage(&mut index, "fourth", true, &["a"]).expect("stages");
         assert_eq!(index.repeated(&worker("fourth")), 1);

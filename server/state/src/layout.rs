@@ -1,7 +1,7 @@
 //! Chooses the rows and the hint of a round's table, where its request has left them to the nodes.
 //!
 //! The choice depends only on the spec, the table's public capacity and the length of the longest value, so all members make the
-//! same one. It shows that length only rounded up to a power of two. Like the reservations, these rules may change only with a new
+//! same one. It shows that length only rounded up to a power of two. Like the needs for memory, these rules may change only with a new
 //! cluster version.
 
 use silhouette_okvs::{ValueLayout, public_capacity};

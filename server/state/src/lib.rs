@@ -12,18 +12,20 @@
 //! - Commands from timers name the phase that they expect; stale ones change nothing.
 //! - Everything that reveals a round's pairs, or how many there are, is in [`RoundSecret`] and the chunks. Both are
 //!   encrypted at rest, and gone once the round is shredded.
-//! - [`State::restore`] with the revocations, and [`State::from_snapshot`] with its indexes, give an equal state at any
-//!   point. Everything outside the records (the key index, the lookup tables) is derived from them and the chunks.
+//! - [`State::restore`] with the revocations, and [`State::from_snapshot`], give an equal state at any point. Everything
+//!   outside the records (the key indexes, the lookup tables) is derived from them and the chunks.
+//! - A key index may be [evicted](State::evict_index) between any two entries, and no outcome changes.
 //!
 //! `server/tests/state/machine.rs` shows how to drive it. Those tests belong to the server, since they also encode rounds.
 
-mod admission;
 mod apply;
+mod ceiling;
+mod charge;
+mod chunk_reader;
 mod command;
 mod due;
 mod encoding_plan;
 mod ended;
-mod growth;
 pub mod ids;
 mod index;
 mod layout;
@@ -31,6 +33,7 @@ mod limits;
 mod lists;
 mod lookup;
 mod member;
+mod memory;
 mod migration;
 mod outcome;
 mod publication;
@@ -44,7 +47,6 @@ mod unfinished;
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-pub use admission::loading_bytes;
 pub use apply::{AppliedEntry, PreparedEntry};
 pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange, Pruning};
 pub use due::{Due, LeaderView};
@@ -54,6 +56,7 @@ pub use limits::Limits;
 pub use limits::{MAX_CHUNK_BYTES, MAX_MS};
 use lookup::Lookup;
 pub use member::{Configuration, MemberRecord, MemberState, RaftConfiguration};
+pub use memory::{RECORD_BYTES, loading_bytes, served_bytes};
 use migration::FIRST_VERSION;
 pub use outcome::MemorySize;
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};
@@ -247,14 +250,23 @@ impl State {
         self.lookup.live().len()
     }
 
+    /// The number of live rounds in a phase.
+    pub fn count_rounds(&self, phase: PhaseName) -> usize {
+        self.lookup.count(phase)
+    }
+
     /// The live rounds of a series in any phase, each with its number, lowest first.
     fn rounds_of_series(&self, series: &str) -> impl DoubleEndedIterator<Item = (u64, &Round)> + use<'_> {
         self.lookup.of_series(series).filter_map(|(number, uid)| Some((number, self.rounds.get(&uid)?)))
     }
 
-    /// The rounds that are not shredded yet, which include all open and sealed ones. There are few at any time.
-    fn unshredded_rounds(&self) -> impl Iterator<Item = &Round> {
-        self.lookup.unshredded().filter_map(|uid| self.rounds.get(&uid))
+    fn open_rounds(&self) -> impl Iterator<Item = &Round> {
+        self.lookup.open().filter_map(|uid| self.rounds.get(&uid))
+    }
+
+    /// The rounds that are no longer open, and not shredded yet. There are few at any time.
+    pub fn closing_rounds(&self) -> impl Iterator<Item = &Round> {
+        self.lookup.closing().filter_map(|uid| self.rounds.get(&uid))
     }
 
     /// The stored rounds with a later revision than this one, in the order of their revisions. Of the tombstones, this has only

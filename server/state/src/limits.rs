@@ -1,9 +1,9 @@
 //! The limits of rounds, and how they change in a running cluster.
 //!
 //! A round keeps the limits that it was started under. And a limit that was raised applies only to rounds that ask for
-//! more than the cluster was founded with, so that all others reserve as much memory as before.
+//! more than the cluster was founded with, so that the worst case of all others stays as it was.
 
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,8 @@ pub struct Limits {
     /// Maximum size of an encoded chunk, in bytes (`CHUNK_TOO_LARGE`). It is well below the maximum size of a Raft
     /// message.
     pub max_chunk_bytes: u32,
-    /// Maximum number of rounds that are Open or Sealed at the same time (`TOO_MANY_OPEN_ROUNDS`).
+    /// Maximum number of rounds that are Open or Sealed at the same time (`TOO_MANY_OPEN_ROUNDS`). If only `max_rounds` is
+    /// set, this is a sixteenth of it, between 64 and 1,024.
     pub max_open_rounds: u32,
     /// Maximum number of rounds, not counting deleted and expired ones (`TOO_MANY_ROUNDS`).
     pub max_rounds: u32,
@@ -35,7 +36,7 @@ pub struct Limits {
     /// Maximum size of the pairs that a round may stage and publish, in bytes, including bookkeeping
     /// (`ROUND_TOO_LARGE`). Members hold them in memory while they encode the round.
     pub max_bytes_per_round: u64,
-    /// Number of threads per encoding that memory admission assumes. Members never use more.
+    /// Number of threads per encoding for which a round must fit into memory. Members never use more.
     pub encoding_threads: u32,
     /// How long rounds that set no retention of their own are kept, in milliseconds.
     pub default_retention_ms: u64,
@@ -64,8 +65,8 @@ impl Default for Limits {
             max_value_bytes: (1 << 16) - 1,
             max_key_bytes: 1_024,
             max_chunk_bytes: MEBIBYTE as u32,
-            max_open_rounds: 64,
-            max_rounds: 1_024,
+            max_open_rounds: 1_024,
+            max_rounds: 16_384,
             max_workers: 1_024,
             max_bytes_per_round: 256 * MEBIBYTE,
             encoding_threads: 4,
@@ -122,6 +123,11 @@ impl Limits {
         CHANGEABLE.iter().map(|limit| (limit.name, (limit.get)(self)))
     }
 
+    /// The limit on open rounds that goes with a limit on all rounds. A team may store as many rounds per open one as the cluster.
+    pub fn open_rounds_for(max_rounds: u32) -> u32 {
+        (max_rounds / 16).clamp(64, 1_024).min(max_rounds)
+    }
+
     /// These limits with some of them changed.
     pub fn with(&self, changes: &BTreeMap<String, u64>) -> Result<Self, Rejection> {
         let (mut changed, mut problems) = (self.clone(), Vec::new());
@@ -176,8 +182,23 @@ impl State {
         (limits != *founding).then(|| Box::new(limits))
     }
 
+    /// Likewise, whether or not they are those that the cluster was founded with.
+    pub(super) fn limits_at_start(&self, spec: &RoundSpec) -> Cow<'_, Limits> {
+        self.limits_for(spec).map_or(Cow::Borrowed(&self.cluster.limits), |limits| Cow::Owned(*limits))
+    }
+
+    /// The cluster's limits after these changes. From version 9 on, a lower `max_rounds` takes `max_open_rounds` along.
+    pub fn limits_with(&self, changes: &BTreeMap<String, u64>) -> Result<Limits, Rejection> {
+        let mut limits = self.limits().clone();
+        let lowered = changes.get("max_rounds").and_then(|rounds| u32::try_from(*rounds).ok());
+        if let Some(rounds) = lowered.filter(|rounds| self.marks_rounds() && *rounds < limits.max_open_rounds) {
+            limits.max_open_rounds = Limits::open_rounds_for(rounds);
+        }
+        limits.with(changes)
+    }
+
     pub(super) fn set_limits(&mut self, changes: &BTreeMap<String, u64>) -> Result<Reply, Rejection> {
-        self.cluster.changed_limits = Some(self.limits().with(changes)?);
+        self.cluster.changed_limits = Some(self.limits_with(changes)?);
         Ok(Reply::Done)
     }
 }

@@ -14,6 +14,21 @@ impl State {
         self.lists_newest_first(series).next().map(|(_, list)| list)
     }
 
+    /// The newest published list of each series.
+    pub fn lists_in_service(&self) -> impl Iterator<Item = &Round> {
+        self.lookup.newest_lists().filter_map(|uid| self.live_round(uid))
+    }
+
+    /// The rounds of those lists, including their parts.
+    pub fn rounds_in_service(&self) -> impl Iterator<Item = &Round> {
+        self.lists_in_service().flat_map(|list| self.rounds_of_list(list))
+    }
+
+    /// The Ready rounds that go into service as soon as their publisher attaches a manifest.
+    pub fn rounds_awaiting_manifest(&self) -> impl Iterator<Item = &Round> {
+        self.lookup.unattached().filter_map(|uid| self.live_round(uid))
+    }
+
     /// Whether a series has a round that was started for a list, and has not failed.
     pub fn has_list(&self, series: &str) -> bool {
         self.rounds_of_series(series).any(|(_, round)| round.is_published_list() || round.is_unfinished_list())

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use silhouette_proto::series_of;
 
-use super::{Limits, Round};
+use super::{Limits, PhaseName, Round};
 use crate::ids::{ClusterTime, LogIndex, RoundId, RoundUid};
 
 /// Number of tombstones that stay listed by revision, so that the tasks which follow the state see their rounds end. A task that falls
@@ -19,8 +19,15 @@ pub(super) struct Lookup {
     live: BTreeMap<u64, RoundUid>,
     /// The same rounds, if they belong to a series: by its name and their numbers.
     by_series: BTreeSet<(String, u64, RoundUid)>,
-    /// Rounds that are not shredded yet, whether they have ended or not.
-    unshredded: BTreeSet<RoundUid>,
+    /// Those of them that were published as lists.
+    lists: BTreeSet<(String, u64, RoundUid)>,
+    /// Ready hashed rounds that no manifest names yet.
+    unattached: BTreeSet<RoundUid>,
+    open: BTreeSet<RoundUid>,
+    /// Open rounds, by the time at which the leader next has to propose something for them.
+    open_timers: BTreeSet<(ClusterTime, RoundUid)>,
+    /// All other rounds that are not shredded yet, whether they have ended or not.
+    closing: BTreeSet<RoundUid>,
     /// Live and shredded rounds, by the end of their retention or of their wait for a manifest: nothing else can become due.
     retained: BTreeSet<(ClusterTime, RoundUid)>,
     /// Ended and shredded rounds, by the time at which their names may be reused.
@@ -29,8 +36,46 @@ pub(super) struct Lookup {
     /// The entries of `by_revision` that belong to tombstones, oldest first.
     recent_tombstones: VecDeque<(LogIndex, RoundUid)>,
     listings: BTreeMap<RoundUid, Listing>,
-    /// The sum of all reservations, each of which may be as large as a `u64`.
+    phases: BTreeMap<PhaseName, usize>,
+    sums: Sums,
+}
+
+/// Sizes of one round, or of all. Each round's may be as large as a `u64`.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Sums {
     reserved: u128,
+    charged: u128,
+    unwritten: u128,
+}
+
+impl Sums {
+    fn of(round: &Round) -> Self {
+        Self {
+            reserved: round.reserved.into(),
+            charged: round.charge.into(),
+            unwritten: round.unwritten_bytes().into(),
+        }
+    }
+
+    fn combine(self, other: Self, operation: fn(u128, u128) -> u128) -> Self {
+        Self {
+            reserved: operation(self.reserved, other.reserved),
+            charged: operation(self.charged, other.charged),
+            unwritten: operation(self.unwritten, other.unwritten),
+        }
+    }
+
+    pub(super) fn reserved_bytes(self) -> u64 {
+        u64::try_from(self.reserved).unwrap_or(u64::MAX)
+    }
+
+    pub(super) fn charged_bytes(self) -> u64 {
+        u64::try_from(self.charged).unwrap_or(u64::MAX)
+    }
+
+    pub(super) fn unwritten_bytes(self) -> u64 {
+        u64::try_from(self.unwritten).unwrap_or(u64::MAX)
+    }
 }
 
 /// The values under which a round is listed, which are needed to remove it once they have changed.
@@ -39,7 +84,9 @@ struct Listing {
     revision: LogIndex,
     retained_until: Option<ClusterTime>,
     retired_until: Option<ClusterTime>,
-    reserved: u64,
+    open_timer: Option<ClusterTime>,
+    phase: PhaseName,
+    sizes: Sums,
 }
 
 impl Lookup {
@@ -56,16 +103,26 @@ impl Lookup {
                 .min()
                 .filter(|_| is_shredded),
             retired_until: round.retired_until(limits).filter(|_| is_shredded),
-            reserved: round.reserved,
+            open_timer: round.open_timer(limits),
+            phase: round.phase().name(),
+            sizes: Sums::of(round),
         };
         self.by_id.insert(round.id().clone(), uid);
         self.live.extend((!round.is_ended()).then_some((round.record.order, uid)));
         self.by_series.extend(place_in_series(round).filter(|_| !round.is_ended()));
-        self.unshredded.extend((!is_shredded).then_some(uid));
+        self.lists.extend(round.is_published_list().then(|| place_in_series(round)).flatten());
+        self.unattached.extend(round.abandoned_at().map(|_| uid));
+        if listing.phase == PhaseName::Open {
+            self.open.insert(uid);
+        } else if !is_shredded {
+            self.closing.insert(uid);
+        }
+        self.open_timers.extend(listing.open_timer.map(|at| (at, uid)));
         self.retained.extend(listing.retained_until.map(|until| (until, uid)));
         self.retired.extend(listing.retired_until.map(|until| (until, uid)));
         self.by_revision.insert((listing.revision, uid));
-        self.reserved += u128::from(listing.reserved);
+        *self.phases.entry(listing.phase).or_default() += 1;
+        self.sums = self.sums.combine(listing.sizes, u128::saturating_add);
         self.listings.insert(uid, listing);
     }
 
@@ -77,8 +134,14 @@ impl Lookup {
         self.live.remove(&round.record.order);
         if let Some(place) = place_in_series(round) {
             self.by_series.remove(&place);
+            self.lists.remove(&place);
         }
-        self.unshredded.remove(&uid);
+        self.unattached.remove(&uid);
+        self.open.remove(&uid);
+        self.closing.remove(&uid);
+        if let Some(at) = listing.open_timer {
+            self.open_timers.remove(&(at, uid));
+        }
         if let Some(until) = listing.retained_until {
             self.retained.remove(&(until, uid));
         }
@@ -86,7 +149,8 @@ impl Lookup {
             self.retired.remove(&(until, uid));
         }
         self.by_revision.remove(&(listing.revision, uid));
-        self.reserved -= u128::from(listing.reserved);
+        *self.phases.entry(listing.phase).or_default() -= 1;
+        self.sums = self.sums.combine(listing.sizes, u128::saturating_sub);
     }
 
     /// Removes a round that has become a tombstone from all tables, except that it stays listed by revision for a while.
@@ -121,8 +185,31 @@ impl Lookup {
         self.by_revision.range((LogIndex(revision.0 + 1), RoundUid([0; 16]))..).copied()
     }
 
-    pub(super) fn unshredded(&self) -> impl Iterator<Item = RoundUid> {
-        self.unshredded.iter().copied()
+    /// The published list with the highest number in each series.
+    pub(super) fn newest_lists(&self) -> impl Iterator<Item = RoundUid> {
+        let following = self.lists.iter().skip(1).map(|(series, ..)| Some(series)).chain([None]);
+        self.lists.iter().zip(following).filter(|((series, ..), next)| Some(series) != *next).map(|((.., uid), _)| *uid)
+    }
+
+    pub(super) fn unattached(&self) -> impl Iterator<Item = RoundUid> {
+        self.unattached.iter().copied()
+    }
+
+    pub(super) fn open(&self) -> impl Iterator<Item = RoundUid> {
+        self.open.iter().copied()
+    }
+
+    /// Open rounds, each with the time of its next timer, earliest first.
+    pub(super) fn open_timers(&self) -> impl Iterator<Item = (ClusterTime, RoundUid)> {
+        self.open_timers.iter().copied()
+    }
+
+    pub(super) fn closing(&self) -> impl Iterator<Item = RoundUid> {
+        self.closing.iter().copied()
+    }
+
+    pub(super) fn count(&self, phase: PhaseName) -> usize {
+        self.phases.get(&phase).copied().unwrap_or(0)
     }
 
     /// Live and shredded rounds, each with the end of its retention, earliest first.
@@ -135,8 +222,8 @@ impl Lookup {
         self.retired.first().copied()
     }
 
-    pub(super) fn reserved_bytes(&self) -> u64 {
-        u64::try_from(self.reserved).unwrap_or(u64::MAX)
+    pub(super) fn sums(&self) -> Sums {
+        self.sums
     }
 }
 

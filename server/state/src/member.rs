@@ -135,7 +135,11 @@ impl State {
     }
 
     pub(super) fn raise_version(&mut self, version: u32) -> Reply {
+        let did_mark_rounds = self.marks_rounds();
         self.cluster.version = self.cluster.version.max(version);
+        if self.marks_rounds() && !did_mark_rounds {
+            self.lift_round_limits();
+        }
         Reply::Done
     }
 }

@@ -184,13 +184,28 @@ pub enum Rejection {
         MemorySize::Available(*limit)
     )]
     MemoryBudgetExceeded { id: RoundId, bytes: u64, limit: u64 },
+    /// A new round would not fit on a node even when it is alone there.
+    #[error(
+        "round {id} could need {} of memory, but a node has only {} for a round, beside the lists in service; give the nodes \
+         more memory, or ask for fewer pairs (--max-pairs) or shorter keys and values",
+        MemorySize::Needed(*bytes),
+        MemorySize::Available(*ceiling)
+    )]
+    RoundExceedsCeiling { id: RoundId, bytes: u64, ceiling: u64 },
+    /// With these pairs, the round would not fit on a node. What it would need is secret.
+    #[error(
+        "with these pairs, round {id} would need more than the {} of memory that a node had for it when it started; divide \
+         the pairs among several rounds, or give the nodes more memory and start a new round",
+        MemorySize::Available(*ceiling)
+    )]
+    ContentExceedsCeiling { id: RoundId, ceiling: u64 },
     /// The values are too long for so many pairs, in a round that has left their length to the nodes.
     #[error(
         "round {id} has too many pairs for values of this length; state both with --max-pairs and --max-value-bytes (max_pairs= \
          and max_value_bytes= in Python, RoundSpec::max_pairs and values_up_to in Rust)"
     )]
     TableTooLarge { id: RoundId },
-    /// The chunk exceeds the reservation of a small round. The leader lets the round grow, and proposes the chunk again.
+    /// Below cluster version 9: the chunk exceeds the reservation of a small round. The leader lets the round grow, and proposes the chunk again.
     #[error("round {id} has to grow first")]
     MustGrow { id: RoundId },
     /// The round would exceed its maximum size in bytes.

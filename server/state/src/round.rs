@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     ChunkKey, CommittedUpload, EncodingOutcome, EncodingParameters, Limits, OnConflict, Publication, RoundSpec,
-    SecretSeed, encoding_plan::EncodingPlan, index::KeyIndex,
+    SecretSeed, charge::ChargedSize, encoding_plan::EncodingPlan, index::KeyIndex,
 };
 use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName};
 
@@ -23,15 +23,20 @@ pub struct Round {
     pub record: RoundRecord,
     /// What is encrypted at rest and destroyed with the pairs; once shredded, it has only receipts.
     pub secret: RoundSecret,
-    /// Memory that the round reserves on each member in its phase; derived from its record.
+    /// Memory that the round reserves on each member below cluster version 9; derived from its record.
     pub(super) reserved: u64,
+    /// Once it is sealed: the memory that encoding its pairs takes; derived.
+    pub(super) encoding_memory: u64,
+    /// The size of its files, and the content from which that was estimated while it was open; both are derived.
+    pub(super) charge: u64,
+    pub(super) charged_size: Option<ChargedSize>,
     /// Whether it was read from disk or from a snapshot in its present phase. Only for metrics: members differ in this.
     pub(super) is_phase_restored: bool,
     /// When this process last applied a publication or a chunk of one. Members differ in this too.
     pub(super) published_at: Option<ClusterTime>,
-    /// Published and staged keys of an open round; derived from the chunks. Only the thread that applies entries uses
+    /// Published and staged keys of an open round, unless they were evicted; derived from the chunks. Only the thread that applies entries uses
     /// it, and it has a lock of its own so that this thread can update it while others read the state.
-    pub(super) index: Arc<Mutex<KeyIndex>>,
+    pub(super) index: Arc<Mutex<Option<Box<KeyIndex>>>>,
     /// Derived from the publications.
     pub(super) totals: Totals,
     /// The workers with a staged publication, by the time of their last chunk; derived from the publications.
@@ -72,7 +77,7 @@ impl fmt::Debug for Totals {
     }
 }
 
-/// What may be shown and stored in the clear about a round. Of the pairs it reveals only the table's public layout, and whether it has grown.
+/// What may be shown and stored in the clear about a round. Of the pairs it reveals only the table's public layout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoundRecord {
     /// Unique among all rounds ever.
@@ -112,7 +117,7 @@ pub struct RoundRecord {
     /// The round that has this one among its `parts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part_of: Option<RoundUid>,
-    /// Whether it has started small, and has not grown.
+    /// Whether it has started small, as rounds do below cluster version 9, and has not grown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_small: bool,
 }
@@ -242,7 +247,7 @@ impl AgreedEncoding {
 }
 
 /// The name of a phase, without its content.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PhaseName {
     /// Workers publish.
     Open,
@@ -331,13 +336,31 @@ impl RoundRecord {
 }
 
 impl Round {
-    /// A round without its reservation and its index.
+    /// A round without its sizes and its index.
     pub(super) fn of(record: RoundRecord, secret: RoundSecret) -> Self {
         let (index, totals, staging) = Default::default();
-        let mut round =
-            Self { record, secret, reserved: 0, is_phase_restored: true, published_at: None, index, totals, staging };
+        let mut round = Self {
+            record,
+            secret,
+            reserved: 0,
+            encoding_memory: 0,
+            charge: 0,
+            charged_size: None,
+            is_phase_restored: true,
+            published_at: None,
+            index,
+            totals,
+            staging,
+        };
         round.recount();
         round
+    }
+
+    /// Derives its sizes for its present phase, in a cluster that was founded with these limits.
+    pub(super) fn update_sizes(&mut self, founding: &Limits) {
+        self.reserve(founding);
+        self.update_charge(founding);
+        self.update_encoding_memory(founding);
     }
 
     pub fn uid(&self) -> RoundUid {

@@ -62,18 +62,17 @@ impl State {
     /// Keys of the chunks of committed publications. Unlike a staged upload, these cannot be dropped and sent again with
     /// other pairs, so all members that have one of them have the same.
     pub fn published_chunk_keys(&self) -> Vec<ChunkKey> {
-        self.unshredded_rounds().flat_map(Round::published_chunks).collect()
+        self.open_rounds().chain(self.closing_rounds()).flat_map(Round::published_chunks).collect()
     }
 
-    /// Restores the state from what [`Snapshot::write`] has written. It still needs [`State::check_chunks`] and
-    /// [`State::build_indexes`].
+    /// Restores the state from what [`Snapshot::write`] has written. It still needs [`State::check_chunks`].
     pub fn from_snapshot(input: impl io::Read) -> Result<Self, RestoreError> {
         let Contents::<StoredRounds> { format, cluster, rounds, revoked } =
             rmp_serde::from_read(input).map_err(|error| RestoreError::Malformed(error.to_string()))?;
         if !(FIRST_VERSION..=LATEST_VERSION).contains(&format) {
             return Err(RestoreError::Format { found: format });
         }
-        Ok(Self::without_indexes(cluster, rounds)?.with_revoked(revoked))
+        Ok(Self::from_records(cluster, rounds)?.with_revoked(revoked))
     }
 
     /// Checks that the chunks that came with a snapshot include all live ones.

@@ -112,13 +112,16 @@ pub struct RoundSpec {
     /// start small.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub choices: Option<Choices>,
-    /// If it starts small, and its starter has a share: the grants within one of which it must grow.
+    /// If it has no bound, and its starter has a share: the grants within one of which its charge must stay.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub starter_grants: Vec<Grant>,
     /// The leader's mark on a round that starts at cluster version 9 or later. Every rule of that version follows this mark. A
     /// member of 0.10 would ignore the field and diverge, so it is never logged before the raise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omissions: Option<Omissions>,
+    /// The most memory that the round may need on a member, in bytes. The leader sets it together with the mark.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ceiling: Option<u64>,
 }
 
 /// The options that a request has left out, whether or not the nodes [choose](Choices) them.
@@ -194,6 +197,7 @@ impl RoundSpec {
             choices: None,
             starter_grants: Vec::new(),
             omissions: None,
+            ceiling: None,
         }
     }
 
@@ -257,6 +261,7 @@ impl RoundSpec {
             choices: _,
             starter_grants: _,
             omissions: _,
+            ceiling: _,
         } = self;
         let workers_field = match (expected, &other.expected) {
             (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",

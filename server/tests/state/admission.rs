@@ -1,4 +1,4 @@
-//! How many rounds there may be, and how much memory they may need.
+//! How many rounds there may be, and how much memory they may reserve below cluster version 9.
 
 use silhouette_okvs::ValueLayout;
 use silhouette_server::{
@@ -18,7 +18,7 @@ fn offer(machine: &mut Machine, memory_budget_bytes: u64) {
 fn a_round_is_admitted_against_the_least_budget_of_the_voters() {
     let mut machine = Machine::cluster();
     machine.start(1, spec(1)).unwrap();
-    let bytes = machine.reserved_bytes();
+    let bytes = machine.reserved_memory_bytes();
     assert!(bytes > 0);
     offer(&mut machine, 2 * bytes - 1);
     machine.unchanged(|machine| {
@@ -34,7 +34,7 @@ fn a_rounds_reservation_follows_from_its_maxima() {
     let reserved = |spec: RoundSpec| {
         let mut machine = Machine::cluster();
         machine.start(1, spec).unwrap();
-        machine.reserved_bytes()
+        machine.reserved_memory_bytes()
     };
     let unset = reserved(spec(1));
     let largest = reserved(RoundSpec { max_pairs: Some(2_000), ..spec(1) });
@@ -47,16 +47,16 @@ fn a_rounds_reservation_follows_from_its_maxima() {
 fn a_ready_round_gives_back_what_it_does_not_use() {
     let mut machine = Machine::cluster();
     machine.make_ready(1, spec(1));
-    let ready = machine.reserved_bytes();
+    let ready = machine.reserved_memory_bytes();
     machine.start(2, spec(1)).unwrap();
-    let open = machine.reserved_bytes() - ready;
+    let open = machine.reserved_memory_bytes() - ready;
     assert!(ready > 0 && ready < open / 2, "{ready} of {open}");
-    let before = machine.reserved_bytes();
+    let before = machine.reserved_memory_bytes();
     machine.restart();
-    assert_eq!(machine.reserved_bytes(), before);
+    assert_eq!(machine.reserved_memory_bytes(), before);
     machine.apply(Command::DeleteRound { uid: uid(1) }).unwrap();
     machine.apply(Command::DeleteRound { uid: uid(2) }).unwrap();
-    assert_eq!(machine.reserved_bytes(), 0);
+    assert_eq!(machine.reserved_memory_bytes(), 0);
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn the_number_of_rounds_is_limited() {
 fn a_budget_below_the_reservations_blocks_new_rounds_and_keeps_existing_ones() {
     let mut machine = Machine::cluster();
     machine.start(1, spec(1)).unwrap();
-    let reserved = machine.reserved_bytes();
+    let reserved = machine.reserved_memory_bytes();
     offer(&mut machine, reserved / 2);
     assert_eq!(machine.memory_budget_bytes(), Some(reserved / 2), "what it says is true, so it counts");
     let refused = machine.unchanged(|machine| machine.start(2, spec(1)));
@@ -93,7 +93,7 @@ fn a_budget_below_the_reservations_blocks_new_rounds_and_keeps_existing_ones() {
     machine.report(1, 0, 1, encoded(1));
     machine.report(1, 0, 2, encoded(1));
     assert_eq!(machine.phase(1), PhaseName::Ready, "admitted rounds continue");
-    let used = machine.reserved_bytes();
+    let used = machine.reserved_memory_bytes();
     assert!(used < reserved / 2);
     offer(&mut machine, used + reserved);
     assert!(machine.start(2, spec(1)).is_ok());
@@ -107,7 +107,7 @@ fn learners_have_no_say_in_the_budget_until_they_vote() {
     machine.apply(Command::RegisterMember { record }).unwrap();
     assert!(machine.start(1, spec(1)).is_ok());
     let promote = machine.membership_change(&[(4, MemberAction::Promote)]);
-    let needed = machine.reserved_bytes();
+    let needed = machine.reserved_memory_bytes();
     let refused = Rejection::MemberBudgetTooSmall { member: MemberId(4), budget: 1, needed };
     assert_eq!(machine.check_membership(&promote), Err(refused));
 }
@@ -117,11 +117,11 @@ fn admission_is_exact_to_the_byte() {
     let mut machine = Machine::cluster();
     machine.start(1, spec(1)).unwrap();
     machine.start(2, spec(1)).unwrap();
-    let reserved = machine.reserved_bytes();
+    let reserved = machine.reserved_memory_bytes();
     let mut machine = Machine::cluster();
     offer(&mut machine, reserved);
     assert!(machine.start(1, spec(1)).is_ok() && machine.start(2, spec(1)).is_ok());
-    assert_eq!(machine.reserved_bytes(), reserved);
+    assert_eq!(machine.reserved_memory_bytes(), reserved);
     machine.apply(Command::DeleteRound { uid: uid(2) }).unwrap();
     offer(&mut machine, reserved - 1);
     let (bytes, limit) = (reserved / 2, reserved / 2 - 1);

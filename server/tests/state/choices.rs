@@ -1,12 +1,12 @@
-//! Rounds that leave their layout to the nodes: their rows and hint, their growth, and their receipts.
+//! Rounds that leave their layout to the nodes: their rows and hint, their growth at cluster version 8, and their receipts.
 
 use std::ops::Range;
 
 use silhouette_server::{
     ids::{Digest, MemberId},
     state::{
-        Choices, Command, EncodingParameters, ExpectedPhase, ExpectedWorkers, LATEST_VERSION, Limits, MemberRecord,
-        Omissions, OnDeadline, PhaseName, Rejection, Reply, RoundSpec,
+        Choices, Command, EncodingParameters, ExpectedPhase, ExpectedWorkers, Limits, MemberRecord, Omissions,
+        OnDeadline, PhaseName, Rejection, Reply, RoundSpec,
     },
 };
 
@@ -19,23 +19,23 @@ const GROW: Command = Command::Grow { uid: uid(1) };
 
 fn cluster() -> Machine {
     let mut machine = Machine::cluster_with(Limits::default());
-    machine.apply(Command::RaiseVersion { version: LATEST_VERSION }).unwrap();
+    machine.apply(Command::RaiseVersion { version: 8 }).unwrap();
     machine
 }
 
-fn flagless(workers: u32) -> RoundSpec {
+pub(crate) fn flagless(workers: u32) -> RoundSpec {
     let choices = Some(Choices { length: true, hint: true });
     RoundSpec { choices, ..RoundSpec::new(ExpectedWorkers::Count(workers), &Limits::default()) }
 }
 
-fn with_round(spec: RoundSpec) -> Machine {
+pub(crate) fn with_round(spec: RoundSpec) -> Machine {
     let mut machine = cluster();
     machine.start(1, spec).unwrap();
     machine
 }
 
 /// Stages these keys of round 1 with values of one length, and returns the commit.
-fn stage(machine: &mut Machine, name: &str, keys: Range<u32>, length: usize) -> Result<Command, Rejection> {
+pub(crate) fn stage(machine: &mut Machine, name: &str, keys: Range<u32>, length: usize) -> Result<Command, Rejection> {
     let (keys, value): (Vec<_>, _) = (keys.map(|key| key.to_string()).collect(), "v".repeat(length));
     let pairs: Vec<_> = keys.iter().map(|key| (key.as_str(), value.as_str())).collect();
     let chunks = pairs.chunks(900);
@@ -46,7 +46,7 @@ fn stage(machine: &mut Machine, name: &str, keys: Range<u32>, length: usize) -> 
     Ok(commit)
 }
 
-fn publish(machine: &mut Machine, name: &str, keys: Range<u32>, length: usize) -> Result<Reply, Rejection> {
+pub(crate) fn publish(machine: &mut Machine, name: &str, keys: Range<u32>, length: usize) -> Result<Reply, Rejection> {
     let commit = stage(machine, name, keys, length)?;
     machine.apply(commit)
 }
@@ -60,7 +60,7 @@ fn layout(machine: &Machine) -> (Option<u32>, bool) {
     (parameters.chosen_value_bytes, parameters.chose_small_hint)
 }
 
-fn offer(machine: &mut Machine, memory_budget_bytes: u64) {
+pub(crate) fn offer(machine: &mut Machine, memory_budget_bytes: u64) {
     let record = MemberRecord { memory_budget_bytes, ..member_record(2) };
     machine.apply(Command::RegisterMember { record }).unwrap();
 }
@@ -136,9 +136,9 @@ fn a_plan_from_before_a_longer_value_was_published_is_not_applied() {
 #[test]
 fn the_reservations_of_a_small_and_a_grown_round_stay_as_they_are() {
     let mut machine = with_round(flagless(1));
-    let small = machine.reserved_bytes();
+    let small = machine.reserved_memory_bytes();
     machine.apply(GROW).unwrap();
-    assert_eq!((small, machine.reserved_bytes()), (14_486_884, 632_911_789));
+    assert_eq!((small, machine.reserved_memory_bytes()), (14_486_884, 632_911_789));
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn a_round_without_room_to_grow_stays_small_until_it_is_failed() {
     let refusal = machine.unchanged(|machine| machine.apply(GROW));
     assert!(matches!(refusal, Err(Rejection::MemoryBudgetExceeded { .. })), "{refusal:?}");
     machine.apply(fail()).unwrap();
-    assert_eq!((machine.phase(1), machine.reserved_bytes()), (PhaseName::Failed, 0));
+    assert_eq!((machine.phase(1), machine.reserved_memory_bytes()), (PhaseName::Failed, 0));
 
     let mut grown = with_round(flagless(1));
     grown.apply(GROW).unwrap();

@@ -150,7 +150,7 @@ fn overlapping_publications_may_each_have_all_pairs() {
     let reserved = |on_conflict, workers| {
         let mut machine = Machine::cluster();
         machine.start(1, RoundSpec { on_conflict, max_pairs: Some(1_000), ..spec(workers) }).unwrap();
-        machine.reserved_bytes()
+        machine.reserved_memory_bytes()
     };
     assert_eq!(reserved(OnConflict::Reject, 16), reserved(OnConflict::Reject, 1));
     assert!(reserved(OnConflict::Last, 16) > reserved(OnConflict::Last, 1), "and memory is reserved for them");

@@ -41,7 +41,7 @@ impl History {
 
     fn apply(&mut self, time: u64, command: Command) -> (Result<Reply, Rejection>, Vec<Effect>) {
         self.index += 1;
-        let applied = self.state.apply(LogIndex(self.index), Entry { time: self.begun.after(time), command });
+        let applied = self.state.apply(LogIndex(self.index), Entry { time: self.begun.after(time), command }, |_| None);
         (applied.reply, applied.effects)
     }
 }

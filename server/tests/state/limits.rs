@@ -154,7 +154,7 @@ fn raised_limits_inflate_no_reservation_of_a_round_that_does_not_ask_for_them() 
         for (n, spec) in (first..).zip(&specs) {
             machine.start(n, spec.clone()).unwrap();
         }
-        machine.reserved_bytes()
+        machine.reserved_memory_bytes()
     };
     let before = start_all(&mut machine, 1);
     let raised = [
@@ -169,7 +169,7 @@ fn raised_limits_inflate_no_reservation_of_a_round_that_does_not_ask_for_them() 
     machine
         .start(7, RoundSpec { max_pairs: Some(1 << 24), values: ValueLayout::Fixed { bytes: 8 }, ..spec(1 << 16) })
         .unwrap();
-    assert!(machine.reserved_bytes() > 2 * before + (1 << 31));
+    assert!(machine.reserved_memory_bytes() > 2 * before + (1 << 31));
 }
 
 #[test]

@@ -128,7 +128,8 @@ impl Machine {
     /// and no other.
     pub(crate) fn apply_with_effects(&mut self, command: Command) -> ApplyResult {
         self.index.0 += 1;
-        let applied = self.state.apply(self.index, Entry { time: self.now, command });
+        let applied =
+            self.state.apply(self.index, Entry { time: self.now, command }, |key| Some(self.disk.chunks[key].clone()));
         self.carry_out(&applied.effects);
         applied
     }
@@ -238,22 +239,13 @@ impl Machine {
 
     /// Sends a snapshot to an empty member and continues as that one.
     pub(crate) fn replace_from_snapshot(&mut self) {
-        self.send_snapshot_to(None);
+        self.state = State::from_snapshot(&snapshot_bytes(&self.state)[..]).unwrap();
+        self.state.check_chunks(&self.disk.chunks.keys().copied().collect()).unwrap();
+        self.write_all();
     }
 
-    /// Sends a snapshot to a member that has stayed behind, and continues as that one. Returns the chunks that it has read.
-    pub(crate) fn send_snapshot_to(&mut self, behind: Option<State>) -> Vec<ChunkKey> {
-        let chunks = &self.disk.chunks;
-        self.state = State::from_snapshot(&snapshot_bytes(&self.state)[..]).unwrap();
-        self.state.check_chunks(&chunks.keys().copied().collect()).unwrap();
-        let mut read = Vec::new();
-        let damage = self.state.build_indexes(behind, |key| {
-            read.push(*key);
-            chunks.get(key).cloned()
-        });
-        assert_eq!(damage, []);
-        self.write_all();
-        read
+    pub(crate) fn evict_indexes(&self) {
+        self.state.round_uids().for_each(|uid| self.state.evict_index(uid));
     }
 
     /// A copy of the state as it is now.

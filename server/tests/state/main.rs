@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
 mod admission;
+mod ceilings;
 mod choices;
 mod conflicts;
 mod disturbed;

@@ -104,7 +104,7 @@ fn a_learner_is_promoted_only_when_it_has_registered_and_has_room() {
     machine.start(1, spec(1)).unwrap();
     let promote = [(4, MemberAction::Promote)];
     assert_eq!(check(&machine, &promote), Ok(()));
-    let needed = machine.reserved_bytes();
+    let needed = machine.reserved_memory_bytes();
     let mut register = |encoding_version, memory_budget_bytes| {
         let record = MemberRecord { encoding_version, memory_budget_bytes, ..member_record(4) };
         machine.apply(Command::RegisterMember { record }).unwrap();

@@ -159,7 +159,12 @@ fn on_all(
         assert_eq!(replica.machine.digest(), digest, "{at}: {}", replica.name);
         assert_eq!(replica.machine.due(), first.machine.due(), "{at}: {}", replica.name);
         assert_eq!(replica.machine.next_deadline(), first.machine.next_deadline(), "{at}: {}", replica.name);
-        assert_eq!(replica.machine.reserved_bytes(), first.machine.reserved_bytes(), "{at}: {}", replica.name);
+        assert_eq!(
+            replica.machine.reserved_memory_bytes(),
+            first.machine.reserved_memory_bytes(),
+            "{at}: {}",
+            replica.name
+        );
         assert_eq!(replica.machine.formed(), first.machine.formed(), "{at}: {}", replica.name);
         for n in 1..=ROUNDS as u8 {
             let by_id = |machine: &Machine| machine.round_by_id(&round_id(n)).map(silhouette_server::state::Round::uid);

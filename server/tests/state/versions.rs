@@ -45,7 +45,9 @@ fn the_log_of_the_first_release_leads_to_the_state_that_it_stored() {
     let (mut chunks, mut rounds) = (BTreeMap::new(), Vec::new());
     for line in &lines {
         let applied = match line[..] {
-            ["command", index, entry] => state.apply(LogIndex(index.parse().unwrap()), read::<Entry>(entry)),
+            ["command", index, entry] => {
+                state.apply(LogIndex(index.parse().unwrap()), read::<Entry>(entry), |key| chunks.get(key).cloned())
+            }
             ["change", index, raft, change] => {
                 let change = (change != "-").then(|| read::<MembershipChange>(change));
                 let raft = read::<RaftConfiguration>(raft);
@@ -118,7 +120,7 @@ fn a_round_reserves_what_it_does_in_the_first_release() {
     for (encoding_threads, spec, bytes) in rounds {
         let mut machine = Machine::cluster_with(Limits { encoding_threads, ..Limits::default() });
         machine.start(1, spec.clone()).unwrap();
-        assert_eq!(machine.reserved_bytes(), bytes, "{spec:?} on {encoding_threads} threads");
+        assert_eq!(machine.reserved_memory_bytes(), bytes, "{spec:?} on {encoding_threads} threads");
     }
 }
 

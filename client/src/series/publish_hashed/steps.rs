@@ -23,7 +23,7 @@ use crate::{
     series::{
         Baseline, Pruning, now_ms,
         pruning::{Successor, expiry},
-        replacing::{in_service, list_spec, missing_memory, spec_within},
+        replacing::{in_service, list_spec, missing_bytes, spec_within},
     },
 };
 
@@ -74,7 +74,7 @@ impl BareKeys {
 impl Upload {
     /// Adds to a refusal for lack of memory that shorter fingerprints would make the list fit, if they would.
     async fn advise_on_memory(&self, mut error: Error) -> Error {
-        let (Some(keys), Some(missing)) = (self.bare_keys, missing_memory(&error)) else { return error };
+        let (Some(keys), Some(missing)) = (self.bare_keys, missing_bytes(&error)) else { return error };
         let fingerprint_bytes = self.plan.fingerprint_bytes();
         let saved = compute(move || keys.saved_bytes(fingerprint_bytes)).await.ok().flatten();
         // The fullest bucket varies by chance, so only three quarters of the estimate are relied on.
@@ -267,10 +267,10 @@ impl Publisher {
             };
             let spare_rounds = spare_lists.clone().flat_map(|list| list.with_parts(earlier));
             let spare_bytes: u64 = spare_rounds.map(|round| round.reserved_bytes).sum();
-            let spare = spare_lists.next().filter(|_| missing_memory(&error).is_some_and(|bytes| bytes <= spare_bytes));
+            let spare = spare_lists.next().filter(|_| missing_bytes(&error).is_some_and(|bytes| bytes <= spare_bytes));
             let Round { uid, id, .. } = spare.ok_or(error)?;
             client.delete_unless_in_service(*uid).await?;
-            self.warn(&format!("the nodes lack the memory for a third list, so {id} was deleted first"));
+            self.warn(&format!("there is no room for a third list, so {id} was deleted first"));
             deleted.push(id.clone());
         }
     }

@@ -97,15 +97,23 @@ pub(super) fn with_member_status(
     let raft = member.consensus.status().borrow().clone();
     // From the log itself, since a member that has stopped publishes no status.
     let (last_index, last_term) = member.consensus.store().log().last();
-    let rounds_held = member.encodings.held().borrow().len() as u32;
+    let rounds_held = member.encodings.held_count() as u32;
+    let cache = member.encodings.cache_use();
     let degraded = member.encodings.degraded().borrow().clone();
     let state = member.consensus.state();
     let lost = state.live_rounds().filter(|round| round.is_lost() && caller.may_see(round.id()));
-    let blockage = member.consensus.leader_time().and_then(|now| state.blockage(now)).unwrap_or_default();
+    let blocking_rounds = member.consensus.leader_time().map_or(0, |now| state.blocking_rounds(now)) as u32;
+    let oversized = member.encodings.oversized().into_iter().filter_map(|uid| state.live_round(uid));
+    let oversized = oversized.filter(|round| caller.may_see(round.id()));
     v1::GetStatusResponse {
-        blocking_rounds: blockage.rounds,
+        stored_bytes: state.stored_bytes(),
+        cache_bytes: cache.bytes(),
+        cache_capacity_bytes: cache.capacity_bytes,
+        cache_misses: member.encodings.misses().count,
+        oversized_round_ids: oversized.take(MAX_NAMED_ROUNDS).map(|round| round.id().to_string()).collect(),
+        blocking_rounds,
         upgrade_blocker_ids: member.consensus.upgrade_blockers().lock().iter().map(|blocker| blocker.0).collect(),
-        blocks_all_rounds: blockage.holds_all_places,
+        blocks_all_rounds: blocking_rounds > 0,
         term: raft.term.0,
         leader_id: raft.leader.map_or(0, |leader| leader.0),
         first_index: raft.first_index.0,
@@ -114,7 +122,7 @@ pub(super) fn with_member_status(
         commit_index: raft.commit.0,
         applied_index: raft.applied.0,
         rounds_held,
-        rounds_known: state.live_rounds().count() as u32,
+        rounds_known: state.live_round_count() as u32,
         progress: raft.progress.iter().map(|of| progress(&state, of, caller)).collect(),
         fence: member.consensus.fence().map_or_default(ToString::to_string),
         rounds_at_risk: state.rounds_at_risk().count() as u32,

@@ -23,7 +23,7 @@ use silhouette_pir::QueryError;
 use tokio::sync::oneshot;
 
 use super::queue::{Bounds, FairQueue, Origin, QueueFull, QueuedQuery, Ticket};
-use crate::{encoding::HeldRound, telemetry::RetrievalMetrics};
+use crate::{encoding::LoadedRound, telemetry::RetrievalMetrics};
 
 /// A pass gives each of its threads at least this much of the matrix. That takes about a millisecond, which is far longer than
 /// starting the thread.
@@ -40,7 +40,7 @@ pub(super) trait Matrix: Send + Sync + 'static {
 }
 
 /// The service refuses queries about a plain round, which has no table, before they wait.
-impl Matrix for HeldRound {
+impl Matrix for LoadedRound {
     fn bytes(&self) -> u64 {
         self.table().map_or(0, |table| table.plan.matrix_bytes())
     }

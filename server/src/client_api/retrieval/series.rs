@@ -1,7 +1,7 @@
 //! Finds the list that a node or mirror serves for a series: the newest Ready one that it holds. It says so if that may not
 //! be the current list. A hashed round is not a list until it has its manifest, and a list in parts is held only if all are.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use futures::{TryFutureExt as _, future::join_all};
 use silhouette_proto::series_of;
@@ -11,7 +11,6 @@ use super::{HOLD_WAIT, ServableRound, hold_within, servable_round};
 use crate::{
     access::Caller,
     consensus::ReadyRound,
-    encoding::HeldRound,
     error::{ApiError, RoundName},
     ids::RoundId,
     mirror::{Mirror, MirroredRound, OldLists},
@@ -19,7 +18,7 @@ use crate::{
 };
 
 /// A list, and whether it may be old.
-type ServedList = (ServableRound<Arc<HeldRound>>, bool);
+type ServedList = (ServableRound, bool);
 
 /// The list to serve for a series.
 pub(super) async fn newest_list(
@@ -58,11 +57,7 @@ pub(super) async fn named_list(node: &NodeHandle, caller: &Caller, name: &RoundN
 }
 
 /// Returns a list if this node also holds its parts. Otherwise the error names the members that hold the missing one.
-async fn with_parts(
-    member: &Member,
-    caller: &Caller,
-    list: ServableRound<Arc<HeldRound>>,
-) -> Result<ServableRound<Arc<HeldRound>>, ApiError> {
+async fn with_parts(member: &Member, caller: &Caller, list: ServableRound) -> Result<ServableRound, ApiError> {
     for &part in list.ready.parts.iter().filter(|part| member.encodings.get(**part).is_none()) {
         servable_round(member, caller, &RoundName::Uid(part)).await?;
     }
@@ -114,7 +109,8 @@ async fn newest_round(
         let is_near = newest.rounds().all(|uid| encodings.is_about_to_hold(uid) || is_held(uid));
         let time_limit = if is_near { catch_up_timeout } else { HOLD_WAIT };
         join_all(newest.rounds().map(|uid| hold_within(member, uid, time_limit))).await;
-        let with_encoding = |ready: ReadyRound| Some(ServableRound { held: encodings.get(ready.uid)?, ready });
+        let with_encoding =
+            |ready: ReadyRound| Some(ServableRound { held: encodings.get(ready.uid)?, ready, copy: None });
         if let Some(round) = rounds.into_iter().filter(|list| list.rounds().all(is_held)).find_map(with_encoding) {
             let possibly_old = !is_confirmed || round.ready.uid != newest.uid;
             return Ok((round, possibly_old));

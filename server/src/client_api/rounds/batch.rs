@@ -12,6 +12,7 @@ use super::{
     admission::{UploadMode, UploadTarget, begin},
     comparison::CommitOutcome,
     publish::{append_command, check_chunk, check_published_meanwhile, commit_command, encoded, finish_commit, seeds},
+    room::{BATCH_WAIT, ChunkSize, check_charge},
     start::{Confirmation, Starts},
 };
 use crate::{
@@ -96,6 +97,10 @@ async fn publish_chunks(
         (0..).zip(chunks.iter().cloned()).map(|(sequence, chunk)| EncodedChunk { sequence, chunk }).collect();
     // All pairs are checked before any is proposed.
     let pairs = numbered.iter().map(|chunk| check_chunk(target, chunk)).sum::<Result<_, _>>()?;
+    if target.mode == UploadMode::Publishing && pairs > 0 {
+        member.consensus.wait_for_index(header.uid, BATCH_WAIT).await;
+        check_charge(member, header, ChunkSize::new(0, chunks, pairs)).await?;
+    }
     let chunks_digest = Some(Digest(chunks_digest(chunks)));
     let content = || Some(Digest(content_digest_of_chunks(chunks)));
     let digest = target.keeps_receipts.then(content).flatten();

@@ -10,7 +10,7 @@
 //!
 //! If a stream breaks, the staged chunks stay, so that the next stream can resume.
 
-use std::time::Duration;
+use std::{slice, time::Duration};
 
 use futures::{
     FutureExt, StreamExt,
@@ -33,6 +33,7 @@ use super::{
     ResponseStream,
     admission::{UploadMode, UploadTarget, admit, begin},
     comparison::{CommitOutcome, compare},
+    room::{ChunkSize, STREAM_WAIT, check_charge},
     start::Starts,
     upload::{Arrival, StreamEnd, UploadState},
 };
@@ -47,7 +48,7 @@ use crate::{
     ids::{Digest, LogIndex},
     node::Member,
     sealing::draw_seeds,
-    state::{Command, Rejection, Reply, Round, Seeds, check_pairs},
+    state::{Command, Rejection, Reply, Seeds, State, check_pairs},
 };
 
 /// Maximum time without a message to a worker that waits for its turn. The client library treats 5 s of silence as a
@@ -149,7 +150,9 @@ impl PublishStream {
             })));
         }
         loop {
+            // A chunk may wait for room, and the commit must not overtake it.
             if self.committing.is_none()
+                && self.submitting.is_none()
                 && self.target.mode == UploadMode::Publishing
                 && let Some(commit) = self.upload_state.pending_commit()
             {
@@ -228,8 +231,9 @@ impl PublishStream {
         self.upload_state.check_length(chunk.chunk.len())?;
         match self.upload_state.chunk(chunk.sequence)? {
             Arrival::Next if self.target.mode == UploadMode::Publishing => {
-                check_chunk(&self.target, &chunk)?;
-                self.submitting = Some(self.submit(append_command(&self.header, chunk)));
+                let size =
+                    ChunkSize::new(chunk.sequence, slice::from_ref(&chunk.chunk), check_chunk(&self.target, &chunk)?);
+                self.submitting = Some(self.submit(append_command(&self.header, chunk), size));
                 Ok(None)
             }
             // The worker has published already, so only its commit is compared.
@@ -242,15 +246,17 @@ impl PublishStream {
         }
     }
 
-    /// Submits a chunk. While its round may have to grow, this also waits for the outcome, so that nothing follows a chunk that has
-    /// to be proposed again.
-    fn submit(&self, append: Command) -> BoxFuture<'static, Result<Outcome, ApiError>> {
-        let (member, uid) = (self.member.clone(), self.header.uid);
-        if member.consensus.state().live_round(uid).is_some_and(Round::may_grow) {
-            let starts = self.starts.clone();
-            return async move { Ok(ready(starts.propose_pairs(&member, uid, append).await).boxed()) }.boxed();
-        }
+    /// Submits a chunk, once there is room for it.
+    fn submit(&self, append: Command, size: ChunkSize) -> BoxFuture<'static, Result<Outcome, ApiError>> {
+        let (member, starts, header) = (self.member.clone(), self.starts.clone(), self.header.clone());
         async move {
+            member.consensus.wait_for_index(header.uid, STREAM_WAIT).await;
+            check_charge(&member, &header, size).await?;
+            let may_grow = |state: &State| state.live_round(header.uid).is_some_and(|round| state.may_grow(round));
+            if may_grow(&member.consensus.state()) {
+                // This waits for the outcome, so that nothing follows a chunk that has to be proposed again.
+                return Ok(ready(starts.propose_pairs(&member, header.uid, append).await).boxed());
+            }
             let submitted = member.consensus.submit(append).await.map_err(|error| member.api_error(error))?;
             Ok(async move { submitted.outcome().await.map_err(|error| member.api_error(error)) }.boxed())
         }

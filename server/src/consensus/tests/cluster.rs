@@ -278,16 +278,17 @@ async fn rounds_and_pairs_are_refused_while_most_disks_are_nearly_full_and_delet
     let nodes = three(settings()).await;
     let leader = nodes[0].consensus();
     leader.propose(start(1)).await.unwrap();
-    leader.transport().learn_disk(MemberId(3), true);
+    let report = |disk_nearly_full| silhouette_proto::v1::PeerHeader { disk_nearly_full, ..Default::default() };
+    leader.transport().learn_disk(MemberId(3), &report(true));
     leader.propose(append(1, "ann", 10)).await.expect("one small disk stops no other member");
-    leader.store().nearly_full().store(true, Ordering::Relaxed);
+    leader.store().spare_bytes().store(0, Ordering::Relaxed);
     for filling in [start(2), append(1, "bob", 10)] {
         let outcome = leader.propose(filling).await;
         let Err(ProposeError::DiskFull { members }) = outcome else { panic!("{outcome:?}") };
         assert_eq!(members, [MemberId(1), MemberId(3)]);
     }
     leader.propose(Command::DeleteRound { uid: uid(1) }).await.unwrap();
-    leader.transport().learn_disk(MemberId(3), false);
+    leader.transport().learn_disk(MemberId(3), &report(false));
     leader.propose(start(2)).await.expect("a majority has room again");
     stop(nodes).await;
 }

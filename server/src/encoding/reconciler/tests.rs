@@ -3,7 +3,9 @@
 use std::{fs, path::PathBuf, sync::mpsc};
 
 use bytes::Bytes;
+use futures::future::join_all;
 use parking_lot::Mutex;
+use tempfile::TempDir;
 
 use super::*;
 use crate::{
@@ -14,8 +16,8 @@ use crate::{
         settings as raft_settings,
     },
     encoding::{
-        Encodings,
-        fixture::{UID, round, settings, stored, until},
+        Encodings, RoundFile,
+        fixture::{UID, loader, round, settings, stored, until},
         open_files,
     },
     ids::{LogIndex, UploadId},
@@ -31,71 +33,105 @@ async fn reconciler() -> (Node, EncodingReconciler) {
     let consensus = node.consensus().clone();
     let files = open_files(consensus.store()).expect("a directory");
     let damages = Arc::new(DamageTracker::new(Arc::new(|_| ())));
-    (node, EncodingReconciler::new(consensus, Arc::new(files), Arc::default(), damages, settings()))
+    (node, EncodingReconciler::new(consensus, loader(files), damages, settings()))
 }
 
-fn intact(round: &Arc<HeldRound>) -> IntegrityCheck {
-    IntegrityCheck {
-        round: Arc::clone(round),
-        memory_is_intact: true,
-        encoding_file_is_intact: true,
-        hint_file_is_intact: true,
+/// Has the reconciler hold a round whose files are in a directory of their own, and returns a check that has found nothing.
+async fn hold_stored(reconciler: &mut EncodingReconciler, is_cached: bool) -> (TempDir, IntegrityCheck) {
+    let round = Arc::new(round(1));
+    let (directory, files, _) = stored(&round);
+    reconciler.loader = loader(files);
+    reconciler.hold(round.held(), None);
+    let (Loader { registry, pool, .. }, table) = (&*reconciler.loader, Arc::downgrade(&round));
+    if is_cached {
+        pool.insert(round, pool.acquire(0).await.expect("it fits"));
     }
+    let held = registry.get(UID).expect("it is held");
+    (
+        directory,
+        IntegrityCheck {
+            held,
+            table,
+            memory_is_intact: true,
+            encoding_file_is_intact: true,
+            hint_file_is_intact: true,
+        },
+    )
 }
 
 #[tokio::test]
 async fn a_thread_that_ends_without_a_result_has_failed_to_encode() {
-    let (done, result) = oneshot::channel();
-    let sealing = (RoundUid([1; 16]), 2);
-    let mut jobs = BTreeMap::from([(Lane::Small, Job { sealing, result })]);
-    drop(done);
-    let (ended, result) = encode_finished(&mut jobs).await;
-    assert_eq!(ended, sealing);
+    let (node, reconciler) = reconciler().await;
+    let (consensus, (thread, tasks)) = (node.consensus().clone(), mpsc::channel());
+    publish_round(&consensus, 1).await;
+    let pool = Arc::clone(&reconciler.loader.pool);
+    let encoding = tokio::spawn(encode_in_turn((uid(1), 0), thread, pool, consensus, settings()));
+    until("the task is dropped", || tasks.try_recv().is_ok()).await;
+    let result = encoding.await.expect("it ends");
     assert!(result.is_ok_and(|result| result.outcome == EncodingOutcome::Failed && result.round.is_none()));
+    stop(vec![node]).await;
 }
 
 #[tokio::test]
-async fn a_round_that_has_changed_in_memory_is_no_longer_served() {
+async fn a_table_that_has_changed_in_memory_is_loaded_again() {
     let (node, mut reconciler) = reconciler().await;
-    let round = Arc::new(round(1));
-    reconciler.hold(Arc::clone(&round));
-    assert!(reconciler.registry.get(UID).is_some());
-    reconciler.repair(IntegrityCheck { memory_is_intact: false, ..intact(&round) }).await;
-    assert!(reconciler.registry.get(UID).is_none());
-    assert!(reconciler.damages.contains(UID));
-    reconciler.hold(round);
-    assert!(!reconciler.damages.contains(UID), "it is sound again");
+    let (_directory, intact) = hold_stored(&mut reconciler, true).await;
+    let (held, table) = (Arc::clone(&intact.held), intact.table.clone());
+    reconciler.repair(IntegrityCheck { memory_is_intact: false, ..intact }).await;
+    assert_eq!(table.strong_count(), 0);
+    assert!(reconciler.loader.tables(&[held]).await.is_some());
+    assert_eq!(reconciler.loader.misses.get().count, 1);
     stop(vec![node]).await;
 }
 
 #[tokio::test]
 async fn damaged_files_are_written_again_from_memory_and_kept() {
     let (node, mut reconciler) = reconciler().await;
-    let round = Arc::new(round(1));
-    let (directory, files, agreed) = stored(&round);
-    reconciler.files = Arc::new(files);
-    reconciler.hold(Arc::clone(&round));
-    for digest in agreed.digests() {
-        let path = directory.path().join(digest.to_string());
-        let whole = fs::read(&path).expect("it is there");
-        fs::write(&path, b"damaged").expect("written");
-        reconciler
-            .repair(IntegrityCheck { encoding_file_is_intact: false, hint_file_is_intact: false, ..intact(&round) })
-            .await;
-        assert_eq!(fs::read(&path).expect("it is there again"), whole);
+    let (directory, intact) = hold_stored(&mut reconciler, true).await;
+    let paths = intact.held.files.digests().map(|digest| directory.path().join(digest.to_string()));
+    let contents = paths.each_ref().map(|path| fs::read(path).expect("it is there"));
+    paths.iter().try_for_each(|path| fs::write(path, b"damaged")).expect("written");
+    reconciler.repair(IntegrityCheck { encoding_file_is_intact: false, hint_file_is_intact: false, ..intact }).await;
+    for (path, content) in paths.iter().zip(contents) {
+        assert_eq!(fs::read(path).expect("it is there again"), content);
         assert!(path.with_extension("damaged").exists());
-        assert!(reconciler.registry.get(UID).is_some() && !reconciler.damages.contains(UID));
+    }
+    assert!(reconciler.loader.registry.get(UID).is_some() && !reconciler.damages.contains(UID));
+    stop(vec![node]).await;
+}
+
+#[tokio::test]
+async fn a_damaged_round_is_no_longer_held_unless_memory_has_it_intact() {
+    let (node, mut reconciler) = reconciler().await;
+    for (is_cached, memory_is_intact) in [(false, true), (true, false)] {
+        let (directory, intact) = hold_stored(&mut reconciler, is_cached).await;
+        let path = directory.path().join(intact.held.files.encoding.to_string());
+        reconciler.repair(IntegrityCheck { encoding_file_is_intact: false, memory_is_intact, ..intact }).await;
+        assert!(!path.exists() && path.with_extension("damaged").exists());
+        assert!(reconciler.loader.registry.get(UID).is_none() && reconciler.damages.contains(UID));
     }
     stop(vec![node]).await;
 }
 
 #[tokio::test]
-async fn a_check_of_a_round_that_was_replaced_meanwhile_is_ignored() {
+async fn a_check_of_files_that_were_replaced_meanwhile_is_ignored() {
     let (node, mut reconciler) = reconciler().await;
-    let before = Arc::new(round(1));
-    reconciler.hold(Arc::new(round(1)));
-    reconciler.repair(IntegrityCheck { memory_is_intact: false, ..intact(&before) }).await;
-    assert!(reconciler.registry.get(UID).is_some() && !reconciler.damages.contains(UID));
+    let (_directory, intact) = hold_stored(&mut reconciler, false).await;
+    reconciler.hold(HeldRound::clone(&intact.held), None);
+    reconciler.repair(IntegrityCheck { encoding_file_is_intact: false, ..intact }).await;
+    assert!(reconciler.loader.registry.get(UID).is_some() && !reconciler.damages.contains(UID));
+    stop(vec![node]).await;
+}
+
+#[tokio::test]
+async fn a_hundred_queries_for_a_cold_table_load_it_once() {
+    let (node, mut reconciler) = reconciler().await;
+    let (_directory, IntegrityCheck { held, .. }) = hold_stored(&mut reconciler, false).await;
+    let (loader, rounds) = (&reconciler.loader, [held]);
+    let part = loader.part(UID, RoundFile::Encoding, 70..9_000).await;
+    assert_eq!((part, loader.pool.cache_use().bytes()), (Some(round(1).encoding().slice(70..9_000)), 0));
+    assert!(join_all((0..100).map(|_| loader.tables(&rounds))).await.iter().all(Option::is_some));
+    assert_eq!(loader.misses.get().count, 1);
     stop(vec![node]).await;
 }
 
@@ -168,10 +204,10 @@ async fn files_are_encrypted_and_their_key_ends_with_the_round() {
     publish_round(consensus, 1).await;
     let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
     sealing::seal(consensus, uid(1), 0).await.expect("sealed");
-    encodings.held().wait_for(|held| held.contains(&uid(1))).await.expect("it is held");
+    encodings.until_held(uid(1)).await;
     let round = encodings.get(uid(1)).expect("it is held");
     let file = |digest: Digest| store.directory().join("encodings").join(digest.to_string());
-    let (encoding, hint) = (file(round.encoding_digest()), file(round.hint_digest()));
+    let (encoding, hint) = (file(round.files.encoding), file(round.files.hint));
     let is_encrypted = |file| fs::read(file).is_ok_and(|bytes| bytes.starts_with(b"SILHENC1"));
     until("both files are encrypted", || is_encrypted(&encoding) && is_encrypted(&hint)).await;
     assert_eq!(store.encoding_keys().held(), [uid(1)]);
@@ -185,12 +221,10 @@ async fn files_are_encrypted_and_their_key_ends_with_the_round() {
 
 #[tokio::test]
 async fn a_key_that_a_late_encoder_has_created_is_destroyed_although_nothing_else_happens() {
-    let (node, mut reconciler) = reconciler().await;
+    let (node, reconciler) = reconciler().await;
     let keys = node.consensus().store().encoding_keys();
     keys.ensure(UID).expect("created");
-    // The first pass comes too soon after this check to repeat it.
-    reconciler.keys_checked = Some(Instant::now());
-    let running = tokio::spawn(reconciler.run());
+    let running = tokio::spawn(reconciler.run(tokio::sync::mpsc::channel(1).1));
     until("the key is destroyed", || keys.held().is_empty()).await;
     running.abort();
     stop(vec![node]).await;
@@ -200,14 +234,14 @@ async fn a_key_that_a_late_encoder_has_created_is_destroyed_although_nothing_els
 async fn make_ready(consensus: &Consensus, encodings: &Encodings, round: u8) -> [PathBuf; 2] {
     publish_round(consensus, round).await;
     sealing::seal(consensus, uid(round), 0).await.expect("sealed");
-    encodings.held().wait_for(|held| held.contains(&uid(round))).await.expect("it is held");
+    encodings.until_held(uid(round)).await;
     until("it is stored", || {
         consensus.state().round(uid(round)).and_then(|round| round.ready()?.stored_at()).is_some()
     })
     .await;
     let held = encodings.get(uid(round)).expect("it is held");
     let directory = consensus.store().directory().join("encodings");
-    [held.encoding_digest(), held.hint_digest()].map(|digest| directory.join(digest.to_string()))
+    held.files.digests().map(|digest| directory.join(digest.to_string()))
 }
 
 #[tokio::test]
@@ -229,7 +263,7 @@ async fn the_files_of_a_deleted_round_are_removed_while_another_is_being_encoded
     until("the files are removed", || !files.iter().any(|file| file.exists())).await;
 
     permit.send(()).expect("sent");
-    encodings.held().wait_for(|held| held.contains(&uid(2))).await.expect("it is held");
+    encodings.until_held(uid(2)).await;
     encodings.stop().await;
     stop(vec![node]).await;
 }
@@ -258,6 +292,24 @@ async fn a_ready_round_that_no_member_holds_is_encoded_again() {
     stop(vec![node]).await;
 }
 
+#[tokio::test]
+async fn a_round_is_missing_once_it_is_ready_even_if_the_reconciler_has_not_seen_that() {
+    let node = Node::bootstrap(&Arc::default(), 1, raft_settings());
+    node.wait_to_lead().await;
+    let consensus = node.consensus();
+    let encodings = Encodings::start(consensus.clone(), settings()).expect("started");
+    make_ready(consensus, &encodings, 1).await;
+    encodings.clone().stop().await;
+    publish_round(consensus, 2).await;
+    sealing::seal(consensus, uid(2), 0).await.expect("sealed");
+    assert_eq!(encodings.missing(&consensus.state()), [].into());
+    let outcome = EncodingOutcome::Encoded { input: Digest([1; 32]), encoding: Digest([2; 32]), hint: Digest([3; 32]) };
+    let report = Command::ReportEncoding { uid: uid(2), reseal: 0, member: consensus.member_id(), outcome };
+    consensus.propose(report).await.expect("reported");
+    assert_eq!(encodings.missing(&consensus.state()), [uid(2)].into());
+    stop(vec![node]).await;
+}
+
 /// The state may be ahead of the disk while entries are applied.
 #[tokio::test]
 async fn pairs_are_not_looked_for_before_they_are_written() {
@@ -269,7 +321,8 @@ async fn pairs_are_not_looked_for_before_they_are_written() {
     let mut attention = Attention::default();
     attention.follow(&consensus.state(), consensus.member_id());
     let encodes = |stored| {
-        let view = view(&consensus.state(), stored, &attention, consensus.member_id(), false, |_| true);
+        let view =
+            view(&consensus.state(), stored, &attention, (consensus.member_id(), settings().memory), false, |_| true);
         decide(&view, &LocalEncodings::default()).encode.into_values().next()
     };
     assert_eq!(encodes(LogIndex(sealed.0 - 1)), None);
@@ -319,13 +372,16 @@ async fn an_encoding_that_cannot_be_stored_does_not_hold_up_later_ones() {
     let (blocked, later) = (Arc::new(round(1)), Arc::new(round(2)));
     fs::create_dir(store.directory().join("encodings").join(blocked.encoding_digest().to_string())).expect("created");
     let due = [(uid(1), 0), (uid(2), 0)];
-    reconciler.unstored.add(due[0], blocked);
-    reconciler.unstored.add(due[1], Arc::clone(&later));
-    reconciler.unstored.start_writing(&due, &reconciler.files, store.log());
+    let Loader { pool, files, .. } = &*reconciler.loader;
+    reconciler.unstored.add(due[0], blocked, pool.acquire(0).await.expect("it fits"));
+    reconciler.unstored.add(due[1], later, pool.acquire(0).await.expect("it fits"));
+    reconciler.unstored.start_writing(&due, files, store.log());
     let written = reconciler.unstored.written().await;
     assert_eq!(written.iter().map(|(_, result)| result.is_ok()).collect::<Vec<_>>(), [false, true]);
-    assert!(later.is_stored() && reconciler.unstored.sealings().eq([due[0]]));
-    reconciler.unstored.start_writing(&due, &reconciler.files, store.log());
+    assert!(reconciler.unstored.sealings().eq([due[0]]));
+    reconciler.unstored.start_writing(&due, files, store.log());
     assert!(!reconciler.unstored.is_writing(), "the failed one waits for its retry");
+    assert_eq!(reconciler.unstored.drop_failed(), [uid(1)]);
+    assert!(reconciler.unstored.postponed(files).eq([uid(1)]) && reconciler.unstored.sealings().next().is_none());
     stop(vec![node]).await;
 }

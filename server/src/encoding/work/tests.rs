@@ -17,7 +17,15 @@ fn outcome(files: FileDigests) -> EncodingOutcome {
 
 fn sealed(number: u8, sealed_at: u64) -> RoundView {
     let phase = PhaseView::Sealed { sealed_at: ClusterTime(sealed_at), readable: true };
-    RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase, lane: Lane::Large }
+    RoundView {
+        uid: uid(number),
+        order: number.into(),
+        reseal: 0,
+        reported: None,
+        phase,
+        lane: Lane::Large,
+        is_oversized: false,
+    }
 }
 
 fn ready(number: u8, is_listed_holder: bool) -> RoundView {
@@ -29,7 +37,15 @@ fn ready(number: u8, is_listed_holder: bool) -> RoundView {
         awaits_storage: false,
         needs_encoding: false,
     };
-    RoundView { uid: uid(number), order: number.into(), reseal: 0, reported: None, phase, lane: Lane::Large }
+    RoundView {
+        uid: uid(number),
+        order: number.into(),
+        reseal: 0,
+        reported: None,
+        phase,
+        lane: Lane::Large,
+        is_oversized: false,
+    }
 }
 
 fn view(rounds: Vec<RoundView>) -> View {
@@ -77,16 +93,20 @@ fn small_and_large_rounds_wait_only_for_their_own_kind() {
 }
 
 #[test]
-fn a_round_that_becomes_ready_while_it_is_encoded_is_not_encoded_in_the_other_lane() {
-    let mut round = ready(1, false);
-    if let PhaseView::Ready { needs_encoding, .. } = &mut round.phase {
-        *needs_encoding = true;
-    }
-    let (view, idle) =
-        (view(vec![round]), LocalEncodings { not_on_disk: [uid(1)].into(), ..LocalEncodings::default() });
-    assert_eq!(decide(&view, &idle).encode, large(1, 0));
-    let busy = LocalEncodings { encoding: [(Lane::Small, (uid(1), 0))].into(), ..idle };
-    assert_eq!(decide(&view, &busy).encode, BTreeMap::new());
+fn a_round_that_lacks_memory_or_disk_neither_fails_nor_holds_up_others() {
+    let view = view(vec![RoundView { is_oversized: true, ..sealed(1, 10) }, sealed(2, 20), sealed(3, 30)]);
+    let work = decide(&view, &LocalEncodings { postponed: [uid(2)].into(), ..LocalEncodings::default() });
+    assert_eq!((work.encode, work.reports), (large(3, 0), Vec::new()));
+}
+
+#[test]
+fn a_result_is_stored_before_its_round_is_ready_only_if_its_memory_is_awaited() {
+    let stores = |is_memory_awaited| {
+        let unstored = [(uid(1), 0)].into();
+        let local = LocalEncodings { unstored, is_memory_awaited, ..with_result(1, 0, outcome(FILES)) };
+        decide(&view(vec![sealed(1, 10)]), &local).store
+    };
+    assert_eq!((stores(false), stores(true)), (Vec::new(), vec![(uid(1), 0)]));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use silhouette_proto::{series_of, v1};
 use super::Lane;
 use crate::{
     consensus::ReadyRound,
-    encoding::HeldRound,
+    encoding::LoadedRound,
     error::ApiError,
     ids::{IdError, RoundId, RoundUid},
 };
@@ -21,7 +21,7 @@ use crate::{
 #[derive(Clone)]
 pub(crate) struct MirroredRound {
     pub(crate) ready: ReadyRound,
-    pub(crate) held: Arc<HeldRound>,
+    pub(crate) held: Arc<LoadedRound>,
 }
 
 /// A mirror's copy of a round, and of all other parts of its list.
@@ -148,7 +148,7 @@ impl Entry {
         matches!(self.content, Content::Held(_))
     }
 
-    pub(super) fn held_parts(&self) -> impl Iterator<Item = &Arc<HeldRound>> {
+    pub(super) fn held_parts(&self) -> impl Iterator<Item = &Arc<LoadedRound>> {
         let copy = if let Content::Held(copy) = &self.content { Some(copy) } else { None };
         copy.into_iter().flat_map(RoundCopy::rounds).map(|round| &round.held)
     }

@@ -74,7 +74,7 @@ pub(super) fn empty_state() -> State {
 fn state_of(commands: Vec<Command>) -> State {
     let mut state = empty_state();
     for (index, command) in (2..).zip(commands) {
-        let applied = state.apply(LogIndex(index), state::Entry { time: ClusterTime(0), command });
+        let applied = state.apply(LogIndex(index), state::Entry { time: ClusterTime(0), command }, |_| None);
         applied.reply.unwrap();
     }
     state

@@ -18,7 +18,7 @@ fn uid(n: u64) -> RoundUid {
 
 fn apply(state: &mut State, time: u64, command: Command) {
     let index = LogIndex(state.last_applied().0 + 2);
-    state.apply(index, Entry { time: ClusterTime(time), command }).reply.unwrap();
+    state.apply(index, Entry { time: ClusterTime(time), command }, |_| None).reply.unwrap();
 }
 
 /// Starts the rounds with these numbers, and ends round `n` at the time `n`.

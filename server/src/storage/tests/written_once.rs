@@ -20,7 +20,7 @@ use crate::{
 const LONG: usize = 100_000;
 
 fn apply(state: &mut State, index: u64, command: Command) {
-    state.apply(LogIndex(index), state::Entry { time: ClusterTime(0), command }).reply.unwrap();
+    state.apply(LogIndex(index), state::Entry { time: ClusterTime(0), command }, |_| None).reply.unwrap();
 }
 
 /// A store whose state has round 1, as of index 1.

@@ -23,7 +23,7 @@ const UNITS: [&str; 4] = ["seconds", "bytes", "ratio", "info"];
 const COUNTING_HISTOGRAMS: [&str; 2] = ["silhouette_pir_pass_queries", "silhouette_round_workers"];
 
 /// Sections of the page: a prefix of the metrics' names, the section's title and its introduction, in the page's order.
-const AREAS: [(&str, &str, &str); 22] = [
+const AREAS: [(&str, &str, &str); 23] = [
     ("silhouette_build", "Node", ""),
     ("silhouette_ready", "Node", ""),
     ("silhouette_log_", "Node", ""),
@@ -63,7 +63,8 @@ const AREAS: [(&str, &str, &str); 22] = [
         "TLS",
         "These metrics describe a node with `--tls-dir`. See [access control](../operating/access-control.md).",
     ),
-    ("silhouette_memory_", "Memory", "Memory reserved for rounds, as opposed to the memory that the process uses."),
+    ("silhouette_memory_", "Memory", "The budget for rounds, and the caches within it."),
+    ("silhouette_cache_", "Memory", "The budget for rounds, and the caches within it."),
     ("silhouette_disk_", "Disk", ""),
     ("silhouette_storage_", "Disk", ""),
     ("silhouette_rocksdb_", "RocksDB", "By column family: `log`, `raft`, `rounds`, `chunks`."),
@@ -194,10 +195,8 @@ const ADVICE: &[(&str, &str)] = &[
     ("silhouette_log_audit_refusals_skipped", "More were refused than `log.audit_refusals_per_second`."),
     ("silhouette_tls_reload_failed", "Alert: 1 for 5 minutes. `silhouettectl cluster status` shows the cause."),
     ("silhouette_tls_plaintext_callers", "0 on every node means that plaintext can be refused."),
-    (
-        "silhouette_memory_reserved_bytes",
-        "When it approaches `silhouette_memory_budget_bytes`, new rounds are refused with `MEMORY_BUDGET_EXCEEDED`.",
-    ),
+    ("silhouette_memory_reserved_bytes", "A new round must fit into the rest of `silhouette_memory_budget_bytes`."),
+    ("silhouette_cache_load_seconds_total", "A rate near 1 means that the cache thrashes."),
     (
         "silhouette_memory_budget_bytes",
         "If it is below `silhouette_memory_offered_bytes`, another voter offers less memory and limits the cluster.",

@@ -11,15 +11,16 @@ use prometheus_client::{collector::Collector, encoding::DescriptorEncoder};
 use super::{
     format::MetricsEncoder,
     lists::SeriesFigures,
+    memory::MemoryFigures,
     mirror::MirrorFigures,
+    round_counts::RoundFigures,
     system::{DatabaseFigures, DiskFigures, ProcessFigures},
 };
 use crate::{
     access::AccessStatus,
     consensus::{AppliedCounts, Consensus, RaftStatus},
     encoding::Encodings,
-    ids::{ClusterTime, MemberId},
-    state::{Command, Phase, State},
+    state::Command,
     storage::Store,
 };
 
@@ -33,9 +34,6 @@ pub(crate) struct Figures {
     pub(crate) applied: AppliedCounts,
     pub(crate) rounds: RoundFigures,
     pub(crate) series: SeriesFigures,
-    /// Encodings that the node holds or has yet to create.
-    pub(crate) encodings: EncodingFigures,
-    /// Memory reserved for rounds.
     pub(crate) memory: MemoryFigures,
     /// The disk that holds the data directory.
     pub(crate) disk: DiskFigures,
@@ -51,7 +49,7 @@ pub(crate) struct Figures {
 impl Figures {
     /// The figures that every node has. `offered_bytes` is the memory that it offers to rounds. Blocks.
     pub(crate) fn new(ready: bool, offered_bytes: u64, tls: Option<AccessStatus>) -> Self {
-        let memory = MemoryFigures { offered: offered_bytes, ..MemoryFigures::default() };
+        let memory = MemoryFigures::offering(offered_bytes);
         Self { ready, memory, tls, process: ProcessFigures::read(), ..Self::default() }
     }
 
@@ -66,11 +64,9 @@ impl Figures {
         let state = consensus.state();
         self.raft = Some(consensus.status().borrow().clone());
         self.applied = consensus.applied_counts().clone();
-        self.rounds = RoundFigures::of(&state, consensus.leader_time());
+        self.rounds = RoundFigures::of(&state, consensus, encodings);
         self.series = SeriesFigures::of(&state, SystemTime::now());
-        self.encodings = EncodingFigures::of(&state, consensus.member_id(), encodings);
-        self.memory.budget = state.memory_budget_bytes().unwrap_or_default();
-        self.memory.reserved = state.reserved_bytes();
+        self.memory.add_member(&state, consensus, encodings);
     }
 }
 
@@ -88,7 +84,6 @@ impl Collector for Figures {
             out.gauge("silhouette_ready", "Whether the node is ready, as reported by /ready", u64::from(self.ready))?;
             self.rounds.encode(&mut out)?;
             self.series.encode(&mut out)?;
-            self.encodings.encode(&mut out)?;
             self.memory.encode(&mut out)?;
             encode_raft(self.raft.as_ref(), &mut out)?;
             encode_applied(&self.applied, &mut out)?;
@@ -207,130 +202,4 @@ fn encode_tls(tls: Option<&AccessStatus>, out: &mut MetricsEncoder<'_>) -> Resul
         "Addresses that called a node with TLS in plaintext or without credentials, within the last 15 minutes",
         tls.map_or(0, |tls| u64::from(tls.message.plaintext_callers)),
     )
-}
-
-/// Number of rounds in each phase.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct RoundFigures {
-    open: u64,
-    sealed: u64,
-    ready: u64,
-    failed: u64,
-    ended: u64,
-    ended_limit: u64,
-    with_overdue_pairs: u64,
-    blocking: u64,
-}
-
-impl RoundFigures {
-    /// Counts the rounds of a state. `now` is known only at the leader.
-    pub(crate) fn of(state: &State, now: Option<ClusterTime>) -> Self {
-        let (ended, ended_limit) = (state.ended_round_count() as u64, state.ended_round_limit().unwrap_or_default());
-        let mut counts = Self { ended, ended_limit, ..Self::default() };
-        for round in state.live_rounds() {
-            match round.phase() {
-                Phase::Open => counts.open += 1,
-                Phase::Sealed(_) => counts.sealed += 1,
-                Phase::Ready(_) => counts.ready += 1,
-                Phase::Failed { .. } => counts.failed += 1,
-                Phase::Ended { .. } => {}
-            }
-        }
-        let blocking = now.and_then(|now| state.blockage(now)).map_or(0, |blockage| blockage.rounds.into());
-        Self { blocking, with_overdue_pairs: state.rounds_with_overdue_pairs().count() as u64, ..counts }
-    }
-
-    fn encode(self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        out.gauge("silhouette_rounds_open", "Rounds that accept publications", self.open)?;
-        out.gauge("silhouette_rounds_sealed", "Rounds that members are encoding", self.sealed)?;
-        out.gauge("silhouette_rounds_ready", "Rounds that can be read", self.ready)?;
-        out.gauge(
-            "silhouette_rounds_failed",
-            "Rounds that ended without an encoding and are not deleted yet",
-            self.failed,
-        )?;
-        out.gauge(
-            "silhouette_rounds_with_overdue_pairs",
-            "Ready rounds whose pairs still exist after rounds.shred_grace_ms",
-            self.with_overdue_pairs,
-        )?;
-        out.gauge(
-            "silhouette_rounds_blocking",
-            "Open rounds that get no publications and leave no room for another like them, as the leader sees them",
-            self.blocking,
-        )?;
-        out.gauge(
-            "silhouette_rounds_retired",
-            "Deleted and expired rounds whose ids cannot be reused yet",
-            self.ended,
-        )?;
-        out.gauge(
-            "silhouette_rounds_retired_limit",
-            "Number of deleted and expired rounds at which new rounds are refused",
-            self.ended_limit,
-        )
-    }
-}
-
-/// A member's encodings.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct EncodingFigures {
-    held: u64,
-    encoding_bytes: u64,
-    hint_bytes: u64,
-    pending: u64,
-}
-
-impl EncodingFigures {
-    /// Counts the `encodings` that `member` holds.
-    pub(crate) fn of(state: &State, member: MemberId, encodings: &Encodings) -> Self {
-        let held: Vec<_> = state.live_rounds().filter_map(|round| encodings.get(round.uid())).collect();
-        let pending = state
-            .live_rounds()
-            .filter(|round| matches!(round.phase(), Phase::Sealed(_)) && !round.record.reports.contains_key(&member));
-        Self {
-            held: held.len() as u64,
-            encoding_bytes: held.iter().map(|round| round.content().len() as u64).sum(),
-            hint_bytes: held.iter().map(|round| round.hint().len() as u64).sum(),
-            pending: pending.count() as u64,
-        }
-    }
-
-    fn encode(self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        out.gauge("silhouette_rounds_held", "Ready rounds whose encoding this member holds", self.held)?;
-        out.gauge("silhouette_okvs_encoding_bytes", "Size of the encodings held in memory", self.encoding_bytes)?;
-        out.gauge("silhouette_pir_hint_bytes", "Size of the hints held in memory", self.hint_bytes)?;
-        out.gauge(
-            "silhouette_okvs_encodes_pending",
-            "Sealed rounds for which this member has not reported an encoding yet",
-            self.pending,
-        )
-    }
-}
-
-/// Memory reserved for rounds.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct MemoryFigures {
-    /// Memory that this node offers, in bytes.
-    pub(crate) offered: u64,
-    /// The smallest amount that a voter offers, in bytes. The cluster admits rounds up to it.
-    pub(crate) budget: u64,
-    /// Memory that the admitted rounds reserve on each member, in bytes.
-    pub(crate) reserved: u64,
-}
-
-impl MemoryFigures {
-    fn encode(self, out: &mut MetricsEncoder<'_>) -> Result<(), Error> {
-        out.gauge("silhouette_memory_offered_bytes", "Memory that this node makes available to rounds", self.offered)?;
-        out.gauge(
-            "silhouette_memory_budget_bytes",
-            "Smallest amount of memory that any voter makes available to rounds",
-            self.budget,
-        )?;
-        out.gauge(
-            "silhouette_memory_reserved_bytes",
-            "Memory reserved for the admitted rounds on each member",
-            self.reserved,
-        )
-    }
 }

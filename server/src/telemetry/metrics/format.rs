@@ -105,12 +105,15 @@ impl MetricsEncoder<'_> {
     }
 
     /// Writes values that only increase, by their labels.
-    pub(super) fn counters<'l, const COUNT: usize>(
+    pub(super) fn counters<'l, const COUNT: usize, N>(
         &mut self,
         name: &str,
         help: &str,
-        series: impl IntoIterator<Item = (Labels<'l, COUNT>, u64)>,
-    ) -> Result<(), Error> {
+        series: impl IntoIterator<Item = (Labels<'l, COUNT>, N)>,
+    ) -> Result<(), Error>
+    where
+        ConstCounter<N>: EncodeMetric,
+    {
         let series = series.into_iter().map(|(labels, n)| (labels, ConstCounter::new(n)));
         self.family(name, help, MetricType::Counter, series)
     }

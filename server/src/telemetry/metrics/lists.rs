@@ -9,10 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message as _;
-use silhouette_proto::{
-    series_of,
-    v1::{Manifest, ManifestEnvelope},
-};
+use silhouette_proto::v1::{Manifest, ManifestEnvelope};
 
 use super::format::MetricsEncoder;
 use crate::state::{Round, State};
@@ -50,12 +47,9 @@ pub(crate) struct SeriesFigures {
 
 impl SeriesFigures {
     pub(super) fn of(state: &State, now: SystemTime) -> Self {
-        let lists = state.live_rounds().filter(|round| round.is_published_list());
-        let numbered: BTreeMap<_, _> = lists.filter_map(|list| Some((series_of(list.id().as_str())?, list))).collect();
-        let newest: BTreeMap<_, _> = numbered.into_iter().map(|((series, _), list)| (series, list)).collect();
-        let shares = newest.values().filter_map(|list| signature_share(state, list, now));
+        let shares = state.lists_in_service().filter_map(|list| signature_share(state, list, now));
         let mut figures = Self { signature_share: shares.reduce(f64::min), ..Self::default() };
-        for list in newest.into_values() {
+        for list in state.lists_in_service() {
             figures.count(list.record.manifest.as_ref());
             figures.lost += u64::from(state.is_list_lost(list));
         }

@@ -54,8 +54,8 @@ impl State {
         }
         self.check_series(id, spec)?;
         self.check_room(1 + further_parts as usize)?;
-        // Starting the round rejects a spec that cannot be planned, and says why.
-        self.reservation_of(spec, further_parts).map_or(Ok(()), |bytes| self.admit(id, bytes))
+        // Starting the round says what is wrong with an invalid spec.
+        if spec.violations(self.limits()).is_empty() { self.check_memory(id, spec, further_parts) } else { Ok(()) }
     }
 
     /// Checks a manifest for a round, and returns whether it is new. If not, the round already has it.
@@ -129,7 +129,7 @@ impl State {
         round.record.manifest = Some(manifest);
         round.record.parts = parts;
         round.record.signature_expires_ms = expires_ms;
-        round.reserve(&self.cluster.limits);
+        round.update_sizes(&self.cluster.limits);
         self.save(uid, changes);
     }
 }

@@ -211,7 +211,7 @@ impl State {
         if !member.is_registered() || self.missing_rounds(member.id).next().is_some() {
             return Err(Rejection::NotCaughtUp { member: member.id });
         }
-        let (budget, needed) = (member.memory_budget_bytes, self.reserved_bytes());
+        let (budget, needed) = (member.memory_budget_bytes, self.needed_budget_bytes());
         if budget < needed {
             return Err(Rejection::MemberBudgetTooSmall { member: member.id, budget, needed });
         }

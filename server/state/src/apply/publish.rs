@@ -4,15 +4,15 @@
 //! while others can still read the state. What remains for the write lock is to replace one worker's publication.
 
 use bytes::Bytes;
-use silhouette_proto::{charged_bytes, chunk_pairs, chunks_digest, content_digest};
+use silhouette_proto::{PairSlices, charged_bytes, chunk_pairs, chunks_digest, content_digest, pair_digest};
 
 use super::Changes;
 use crate::{
     ChunkKey, CommittedUpload, Effect, ExpectedWorkers, FieldViolation, Limits, OnConflict, Phase, Publication,
-    Rejection, Reply, Round, Seeds, StagedUpload, State,
-    admission::{Content, byte_limit},
+    Rejection, Reply, Round, Seeds, StagedUpload, State, UserKey,
+    chunk_reader::ChunkReader,
     ids::{ClusterTime, Digest, RoundUid, UploadId, WorkerName},
-    index::Conflict,
+    memory::{Content, byte_limit},
     publication::{MAX_SUPERSEDED, check_pairs},
 };
 
@@ -65,28 +65,40 @@ impl State {
         Ok((round, self.limits_of(round)))
     }
 
-    pub(super) fn append_chunk(&self, uid: RoundUid, chunk: Chunk, now: ClusterTime) -> Result<Decision, Rejection> {
+    pub(super) fn append_chunk(
+        &self,
+        uid: RoundUid,
+        chunk: Chunk,
+        now: ClusterTime,
+        reader: &mut ChunkReader<'_>,
+    ) -> Result<Decision, Rejection> {
         let (round, limits) = self.live_round_and_limits(uid)?;
         if round.has_published(&chunk.worker, chunk.upload) {
             // The sender cannot know that the worker has already published. Nothing is stored; the commit will be
             // compared.
             return Ok(Decision::only(Ok(Reply::Chunk { next_sequence: chunk.sequence.saturating_add(1) })));
         }
-        let (staged, stored) = round.stage(&chunk, limits, now)?;
+        let (staged, stored) =
+            round.stage(&chunk, limits, Conditions { now, may_grow: self.may_grow(round) }, reader)?;
         let reply = Ok(Reply::Chunk { next_sequence: staged.next_sequence });
         let publication = Some(Publication::Staged(staged));
         let update = stored.map(|stored| Update { uid, worker: chunk.worker, publication, chunk: Some(stored) });
         Ok(Decision { reply, update })
     }
 
-    pub(super) fn commit_publication(&self, uid: RoundUid, commit: Commit) -> Result<Decision, Rejection> {
+    pub(super) fn commit_publication(
+        &self,
+        uid: RoundUid,
+        commit: Commit,
+        reader: &mut ChunkReader<'_>,
+    ) -> Result<Decision, Rejection> {
         let (round, limits) = self.live_round_and_limits(uid)?;
         if round.has_published(&commit.worker, commit.upload) {
             return Ok(Decision::only(round.compare(commit.worker, commit.digest, commit.chunks_digest)));
         }
         round.check_open_to(&commit.worker, limits)?;
-        let (staged, digest) = round.check_commit(&commit)?;
-        Ok(round.commit(commit.worker, &staged, (digest, commit.digest.is_none()), None, limits))
+        let (staged, digest) = round.check_commit(&commit, reader)?;
+        Ok(round.commit(commit.worker, &staged, (digest, commit.digest.is_none()), None, limits, reader))
     }
 
     /// Stages the only chunk of a publication, and commits it. `content` is its content digest, if the leader has computed that.
@@ -96,18 +108,36 @@ impl State {
         chunk: Chunk,
         content: Option<Digest>,
         now: ClusterTime,
+        reader: &mut ChunkReader<'_>,
     ) -> Result<Decision, Rejection> {
         let (round, limits) = self.live_round_and_limits(uid)?;
         let digest = Digest(chunks_digest([&chunk.encoded]));
         if round.has_published(&chunk.worker, chunk.upload) {
             return Ok(Decision::only(round.compare(chunk.worker, content, Some(digest))));
         }
-        let (staged, stored) = round.stage(&chunk, limits, now)?;
+        let (staged, stored) =
+            round.stage(&chunk, limits, Conditions { now, may_grow: self.may_grow(round) }, reader)?;
         // A stream of the same upload has been here first.
-        if stored.is_none() && round.index.lock().chunks_digest(&chunk.worker) != digest {
+        if stored.is_none() && round.index(reader).chunks_digest(&chunk.worker) != digest {
             return Err(Rejection::PublicationIncomplete { worker: chunk.worker });
         }
-        Ok(round.commit(chunk.worker, &staged, (content.unwrap_or(digest), content.is_none()), stored, limits))
+        Ok(round.commit(chunk.worker, &staged, (content.unwrap_or(digest), content.is_none()), stored, limits, reader))
+    }
+
+    /// Whether a chunk would be rejected because its round [has to grow](Rejection::MustGrow) first.
+    pub fn must_grow(
+        &self,
+        uid: RoundUid,
+        worker: &WorkerName,
+        upload: UploadId,
+        sequence: u64,
+        encoded: &Bytes,
+    ) -> bool {
+        let Some(round) = self.live_round(uid).filter(|round| self.may_grow(round)) else { return false };
+        let chunk = Chunk { worker: worker.clone(), upload, sequence, encoded: encoded.clone() };
+        let checked =
+            round.check_chunk(&chunk, self.limits_of(round), Conditions { now: self.clock(), may_grow: true });
+        !round.has_published(worker, upload) && matches!(checked, Err(Rejection::MustGrow { .. }))
     }
 
     pub(super) fn abort_publication(
@@ -138,6 +168,9 @@ impl State {
         if let Some(Publication::Published(published)) = &publication {
             round.record.published.insert(worker.clone(), published.upload);
         }
+        if round.index.lock().as_ref().is_some_and(|index| index.is_wasteful()) {
+            round.drop_index(changes);
+        }
         let upload = publication.as_ref().map(|publication| publication.chunks().0);
         let previous = round.replace_publication(&worker, publication);
         let seeds = seeds.filter(|_| decision.reply.is_ok() && round.is_complete());
@@ -153,6 +186,13 @@ impl State {
         }
         decision.reply
     }
+}
+
+/// What the fate of a chunk depends on, outside its round.
+#[derive(Clone, Copy)]
+struct Conditions {
+    now: ClusterTime,
+    may_grow: bool,
 }
 
 /// Where a chunk belongs in an upload.
@@ -176,8 +216,24 @@ impl Round {
         &self,
         chunk: &Chunk,
         limits: &Limits,
-        now: ClusterTime,
+        conditions: Conditions,
+        reader: &mut ChunkReader<'_>,
     ) -> Result<(StagedUpload, Option<NewChunk>), Rejection> {
+        let &Chunk { ref worker, upload, sequence, ref encoded } = chunk;
+        let (staged, pairs) = self.check_chunk(chunk, limits, conditions)?;
+        let Some(pairs) = pairs else { return Ok((staged, None)) };
+        let staging = self.index(reader).stage(worker, sequence == 0, encoded, &pairs);
+        staging.map_err(|key| Rejection::DuplicateKey { key })?;
+        Ok((staged, Some((ChunkKey::new(self.uid(), worker, upload, sequence), encoded.clone()))))
+    }
+
+    /// Checks everything about a chunk but its keys. Returns the upload with it, and its pairs unless it is stored already.
+    fn check_chunk<'a>(
+        &self,
+        chunk: &'a Chunk,
+        limits: &Limits,
+        Conditions { now, may_grow }: Conditions,
+    ) -> Result<(StagedUpload, Option<Vec<PairSlices<'a>>>), Rejection> {
         let &Chunk { ref worker, upload, sequence, ref encoded } = chunk;
         self.check_open_to(worker, limits)?;
         let before = match self.position(worker, upload, sequence)? {
@@ -187,7 +243,6 @@ impl Round {
         let pairs = chunk_pairs(encoded).collect::<Result<Vec<_>, _>>().map_err(|_| malformed(sequence))?;
         check_pairs(pairs.iter().copied(), encoded.len(), sequence, self.spec().accepted_values(limits), limits)?;
         let lengths = pairs.iter().map(|(_, value)| value.len() as u32);
-        let starts_over = before.next_sequence == 0;
         let staged = StagedUpload {
             next_sequence: sequence + 1,
             pairs: before.pairs + pairs.len() as u64,
@@ -197,10 +252,10 @@ impl Round {
             ..before
         };
         self.check_room(worker, &staged, self.max_repeated(&staged), limits)?;
-        self.check_growth(self.held_with(worker, &staged), limits)?;
-        let staging = self.index.lock().stage(worker, starts_over, encoded.clone(), &pairs);
-        staging.map_err(|key| Rejection::DuplicateKey { key })?;
-        Ok((staged, Some((ChunkKey::new(self.uid(), worker, upload, sequence), encoded.clone()))))
+        if may_grow {
+            self.check_growth(self.held_with(worker, &staged), limits)?;
+        }
+        Ok((staged, Some(pairs)))
     }
 
     /// Publishes an upload whose keys are in the index, unless they conflict with published ones or do not fit.
@@ -211,14 +266,15 @@ impl Round {
         (digest, digests_chunks): (Digest, bool),
         chunk: Option<NewChunk>,
         limits: &Limits,
+        reader: &mut ChunkReader<'_>,
     ) -> Decision {
-        let repeated = match self.check_keys(&worker, staged, limits) {
+        let repeated = match self.check_keys(&worker, staged, chunk.as_ref(), limits, reader) {
             Ok(repeated) => repeated,
             // No retry of this upload can succeed.
             Err(rejection) => return Decision { reply: Err(rejection), update: self.unstage(worker) },
         };
         let &StagedUpload { upload, next_sequence: chunks, pairs, charged_bytes, longest_value, .. } = staged;
-        let mut index = self.index.lock();
+        let mut index = self.index(reader);
         if chunks == 0 {
             // Whatever is staged belongs to an abandoned upload.
             index.unstage(&worker);
@@ -242,7 +298,9 @@ impl Round {
 
     /// Removes what `worker` has staged from the key index, and returns the update that drops the rest.
     fn unstage(&self, worker: WorkerName) -> Option<Update> {
-        self.index.lock().unstage(&worker);
+        if let Some(index) = &mut *self.index.lock() {
+            index.unstage(&worker);
+        }
         self.staged(&worker)?;
         Some(Update { uid: self.uid(), worker, publication: None, chunk: None })
     }
@@ -315,7 +373,7 @@ impl Round {
     }
 
     /// Checks that a commit describes the staged chunks. Returns them, and the digest to keep.
-    fn check_commit(&self, commit: &Commit) -> Result<(StagedUpload, Digest), Rejection> {
+    fn check_commit(&self, commit: &Commit, reader: &mut ChunkReader<'_>) -> Result<(StagedUpload, Digest), Rejection> {
         let staged = match self.staged(&commit.worker) {
             Some(staged) if staged.upload == commit.upload => staged.clone(),
             _ => {
@@ -328,13 +386,12 @@ impl Round {
         }
         // If the chunks are those that the worker sent, its content digest is taken on trust: it is only ever compared
         // with what the same worker sends later.
-        let is_intact = || {
+        let mut is_intact = || {
             if staged.next_sequence == 0 {
                 return commit.digest.is_none_or(|digest| digest == Digest(content_digest(&mut [])));
             }
-            let index = self.index.lock();
-            commit.chunks_digest.is_some_and(|digest| digest == index.chunks_digest(&commit.worker))
-                || commit.digest.is_some_and(|digest| digest == index.content_digest(&commit.worker))
+            commit.chunks_digest.is_some_and(|digest| digest == self.index(reader).chunks_digest(&commit.worker))
+                || commit.digest.is_some_and(|digest| digest == self.content_digest(&commit.worker, &staged, reader))
         };
         match commit.digest.or(commit.chunks_digest) {
             Some(digest) if (staged.next_sequence, staged.pairs) == (commit.chunks, commit.pairs) && is_intact() => {
@@ -344,17 +401,46 @@ impl Round {
         }
     }
 
-    /// Checks the keys of a publication against the published ones. Returns how many of them are published already.
-    fn check_keys(&self, worker: &WorkerName, staged: &StagedUpload, limits: &Limits) -> Result<u64, Rejection> {
-        let repeated = match self.spec().on_conflict {
-            // The index may still hold keys from an abandoned upload, which do not belong to an empty publication.
-            _ if staged.next_sequence == 0 => 0,
-            OnConflict::First | OnConflict::Last => self.index.lock().repeated(worker),
-            OnConflict::Reject => match self.index.lock().conflict(worker) {
-                Some(Conflict { key, worker }) => return Err(Rejection::KeyConflict { key, worker }),
-                None => 0,
-            },
-        };
+    /// The content digest of a staged upload. It takes many times as long as the digest of its chunks.
+    fn content_digest(&self, worker: &WorkerName, staged: &StagedUpload, reader: &mut ChunkReader<'_>) -> Digest {
+        let mut digests = Vec::with_capacity(staged.pairs as usize);
+        for chunk in self.keys_of(worker, staged).filter_map(|key| reader.read(&key)) {
+            digests.extend(chunk_pairs(&chunk).map_while(Result::ok).map(|(key, value)| pair_digest(key, value)));
+        }
+        Digest(content_digest(&mut digests))
+    }
+
+    fn keys_of(&self, worker: &WorkerName, staged: &StagedUpload) -> impl Iterator<Item = ChunkKey> {
+        ChunkKey::all(self.uid(), worker, staged.upload, staged.next_sequence)
+    }
+
+    /// Checks the keys of a publication against the published ones. Returns how many of them are published already. `new` is its
+    /// last chunk, if that is not stored yet.
+    fn check_keys(
+        &self,
+        worker: &WorkerName,
+        staged: &StagedUpload,
+        new: Option<&NewChunk>,
+        limits: &Limits,
+        reader: &mut ChunkReader<'_>,
+    ) -> Result<u64, Rejection> {
+        let index = self.index(reader);
+        // The index may still hold keys from an abandoned upload, which do not belong to an empty publication.
+        let repeated = if staged.next_sequence == 0 { 0 } else { index.repeated(worker) };
+        if repeated > 0 && self.spec().on_conflict == OnConflict::Reject {
+            // The index has no order, and every member must name the same key, so search the chunks in the order of the upload.
+            for at in self.keys_of(worker, staged) {
+                let chunk =
+                    new.filter(|(key, _)| *key == at).map(|(_, chunk)| chunk.clone()).or_else(|| reader.read(&at));
+                for (key, _) in chunk_pairs(&chunk.unwrap_or_default()).map_while(Result::ok) {
+                    if let Some(publisher) = index.publisher_of(key) {
+                        return Err(Rejection::KeyConflict { key: UserKey::new(key), worker: publisher.clone() });
+                    }
+                }
+            }
+            // Only if the chunk with that key cannot be read.
+            return Err(Rejection::PublicationIncomplete { worker: worker.clone() });
+        }
         self.check_room(worker, staged, repeated, limits)?;
         Ok(repeated)
     }
@@ -383,7 +469,7 @@ impl Round {
         }
         // Another worker's unfinished upload may never be committed, so its values do not count.
         let published = if self.totals.long_publications > 0 { self.longest_value() } else { 0 };
-        self.check_table(Content { pairs, bytes, longest_value: published.max(staged.longest_value) }, limits)
+        self.check_ceiling(Content { pairs, bytes, longest_value: published.max(staged.longest_value) }, limits)
     }
 
     /// The bytes of all published and staged chunks, once `staged` has replaced what the worker had.

@@ -67,7 +67,7 @@ impl State {
 
     /// Evaluates the reports of all rounds that wait for a majority, after a change of the configuration.
     pub(super) fn evaluate_all_reports(&mut self, changes: &mut Changes) {
-        let waiting: Vec<_> = self.unshredded_rounds().map(Round::uid).collect();
+        let waiting: Vec<_> = self.closing_rounds().map(Round::uid).collect();
         for uid in waiting {
             self.evaluate_reports(uid, changes);
         }

@@ -69,6 +69,11 @@ impl Owners {
         }
     }
 
+    /// The memory of all tables.
+    pub(super) fn bytes(&self) -> usize {
+        self.0.iter().map(|table| size_of::<Table>() + size_of_val(&table.slots[..])).sum()
+    }
+
     fn table_of(&self, key: &KeyDigest) -> Option<&Table> {
         self.0.get(usize::from(key[15])).filter(|table| !table.slots.is_empty())
     }

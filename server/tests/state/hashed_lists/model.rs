@@ -80,7 +80,7 @@ fn members_agree_with_a_model_however_publishers_and_rollbacks_interleave() {
                 interrupted.replace_from_snapshot();
             }
             assert_eq!(interrupted.digest(), steady.digest(), "seed {seed}");
-            assert_eq!(interrupted.reserved_bytes(), steady.reserved_bytes(), "seed {seed}");
+            assert_eq!(interrupted.reserved_memory_bytes(), steady.reserved_memory_bytes(), "seed {seed}");
         }
     }
     assert!(in_parts > 10 && spared > 10, "{in_parts} lists in parts and {spared} refused deletions are too few");

@@ -157,8 +157,8 @@ fn an_expiry_that_a_manifest_has_overtaken_brings_no_earlier_list_back() {
 fn a_first_part_is_admitted_exactly_if_the_last_one_will_be() {
     let part = RoundSpec { max_pairs: Some(2_000), ..hashed() };
     let mut machine = with_rounds(1);
-    let earlier = machine.reserved_bytes();
-    let bytes = machine.reservation_of(&part, 2).unwrap();
+    let earlier = machine.reserved_memory_bytes();
+    let bytes = machine.charge_at_start(&part, 2);
     offer(&mut machine, earlier + bytes - 1);
     let refused = Rejection::MemoryBudgetExceeded { id: list(2), bytes, limit: bytes - 1 };
     assert_eq!(machine.check_further_parts(&list(2), &part, 2), Err(refused));
@@ -166,7 +166,7 @@ fn a_first_part_is_admitted_exactly_if_the_last_one_will_be() {
     assert_eq!(machine.check_further_parts(&list(2), &part, 2), Ok(()));
     (2..=3).for_each(|n| encode(&mut machine, n, part.clone()));
     start(&mut machine, 4, "daily/4", part).unwrap();
-    assert_eq!(machine.reserved_bytes(), earlier + bytes);
+    assert_eq!(machine.reserved_memory_bytes(), earlier + bytes);
 }
 
 #[test]

@@ -23,7 +23,7 @@ use fastrand::Rng;
 use silhouette_server::{
     encoding::Recipe,
     ids::{Digest, RoundUid},
-    state::{ApplyResult, Command, EncodingOutcome, OnConflict, PhaseName, Rejection, Reply, Round, State},
+    state::{ApplyResult, Command, EncodingOutcome, OnConflict, PhaseName, Rejection, Reply, Round},
 };
 
 use self::schedule::{Action, Pairs, Schedule, WORKERS};
@@ -82,8 +82,6 @@ struct Members {
     machines: [Machine; 3],
     /// Interruptions must not depend on the entries that members receive.
     interruptions: Rng,
-    /// An earlier state, which a snapshot will bring up to date.
-    behind: Option<State>,
     /// What was published to each round, in the order of commits.
     published: BTreeMap<RoundUid, Vec<Pairs>>,
     /// Everything that was answered and encoded.
@@ -96,7 +94,6 @@ impl Members {
             seed,
             machines: [(); 3].map(|()| Machine::cluster()),
             interruptions: Rng::with_seed(!seed),
-            behind: None,
             published: BTreeMap::new(),
             transcript: blake3::Hasher::new(),
         }
@@ -121,8 +118,8 @@ impl Members {
             assert_eq!(step(machine), applied, "seed {seed}");
             match self.interruptions.u64(..40) {
                 0 => machine.restart(),
-                1 => drop(machine.send_snapshot_to(self.behind.take())),
-                2 => self.behind = Some(machine.copy()),
+                1 => machine.replace_from_snapshot(),
+                2..12 => machine.evict_indexes(),
                 _ => {}
             }
         }
@@ -142,7 +139,8 @@ impl Members {
             assert_eq!(machine.digest(), digest, "seed {seed}");
             assert_eq!(machine.due(), first.due(), "seed {seed}");
             assert_eq!(machine.next_deadline(), first.next_deadline(), "seed {seed}");
-            assert_eq!(machine.reserved_bytes(), first.reserved_bytes(), "seed {seed}");
+            assert_eq!(machine.reserved_memory_bytes(), first.reserved_memory_bytes(), "seed {seed}");
+            assert_eq!(machine.stored_bytes(), first.stored_bytes(), "seed {seed}");
         }
         self.transcript.update(&digest.0);
     }

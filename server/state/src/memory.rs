@@ -1,8 +1,7 @@
-//! Memory admission: whether the members have enough memory for another round.
+//! How much memory a round needs on a member while it is encoded, loaded or served.
 //!
-//! The budget is the smallest that any voter offers, never a local setting. All members must decide alike, whichever
-//! program version they run, so a round's reservation follows from the numbers here and not from the code that encodes.
-//! These numbers and the planner may change only with a new cluster version.
+//! All members must decide alike, whichever program version they run, so these needs follow from the numbers here and not from
+//! the code that encodes. The numbers and the planner may change only with a new cluster version.
 
 use std::num::NonZeroUsize;
 
@@ -10,8 +9,10 @@ use silhouette_okvs::Shape;
 use silhouette_pir::Plan;
 use silhouette_proto::{CHUNK_OVERHEAD_BYTES, PAIR_OVERHEAD_BYTES, PLAIN_SALT_BYTES};
 
-use super::{Limits, Phase, Rejection, Round, RoundSpec, State, encoding_plan::EncodingPlanError};
-use crate::ids::RoundId;
+use super::{Limits, Round, RoundSpec, State, encoding_plan::EncodingPlanError};
+
+/// Memory for the record of a stored round, and for its entries in tables; 8,800 bytes were measured.
+pub const RECORD_BYTES: u64 = 9_000;
 
 /// Maximum overhead per pair in an encoded chunk: tags and lengths of the pair and of its two fields.
 const PAIR_FRAME_BYTES: u64 = 32;
@@ -47,21 +48,16 @@ pub(super) struct Content {
 }
 
 impl Content {
-    /// The content for which a round reserves memory, unless it is still small.
+    /// The most that a round may hold, with values of the length that its spec states.
     pub(super) fn whole(spec: &RoundSpec, limits: &Limits) -> Self {
         Self { pairs: spec.pair_limit(limits), bytes: byte_limit(spec, limits), longest_value: spec.values.max_bytes() }
     }
 }
 
-/// Memory that a round needs at its maximum size.
-pub(super) fn reservation(spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
-    memory_for(Content::whole(spec, limits), spec, limits)
-}
-
 /// Memory that a round needs for this content: its pairs and their index and, while members encode them, the data
 /// that is served later plus the working memory of the encoding or of the hint, whichever is larger.
 ///
-/// Only hashed rounds count on freed pairs. Members must agree on these sums, so the others cannot without a new cluster version.
+/// Only hashed rounds count on freed pairs.
 pub(super) fn memory_for(content: Content, spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
     let plan = spec.plan_for(content.pairs, content.longest_value)?;
     let (pairs, threads) = (content.bytes, limits.encoding_threads);
@@ -130,7 +126,7 @@ fn hint_working_bytes(plan: &Plan, threads: u32) -> u64 {
 
 /// What a member keeps in memory for a Ready round: the hint and the matrix, which holds the encoding file's content in
 /// another order and the extra rows of a small hint.
-fn served_bytes(plan: &Plan) -> u64 {
+pub fn served_bytes(plan: &Plan) -> u64 {
     plan.matrix_bytes().saturating_add(plan.hint_bytes())
 }
 
@@ -140,67 +136,39 @@ pub fn loading_bytes(plan: &Plan, threads: u32) -> u64 {
 }
 
 impl Round {
-    /// Memory that the round reserves on each member now.
-    pub fn reserved_bytes(&self) -> u64 {
-        self.reserved
+    /// Memory that a member needs to encode its pairs, once it is sealed. **Secret**, since it follows their number.
+    pub fn encoding_memory_bytes(&self) -> u64 {
+        self.encoding_memory
     }
 
-    /// Memory that the round reserves in its current phase.
-    pub(super) fn reservation(&self, limits: &Limits) -> u64 {
-        match self.phase() {
-            // The spec was planned when the round was started.
-            Phase::Open | Phase::Sealed(_) => {
-                memory_for(self.reserved_content(limits), self.spec(), limits).unwrap_or(u64::MAX)
-            }
-            Phase::Ready(agreed) => {
-                let table = || agreed.parameters.plan(self.spec()).map_or(u64::MAX, |plan| served_bytes(&plan));
-                let manifest = self.record.manifest.as_ref().map_or(0, |manifest| manifest.len() as u64);
-                agreed.parameters.plain_bytes.unwrap_or_else(table).saturating_add(manifest)
-            }
-            Phase::Failed { .. } | Phase::Ended { .. } => 0,
+    pub(super) fn update_encoding_memory(&mut self, founding: &Limits) {
+        // The pairs no longer change, so once is enough.
+        if self.encoding_memory == 0 && self.secret.cell_seed.is_some() {
+            let content =
+                Content { pairs: self.pairs(), bytes: self.totals.charged_bytes, longest_value: self.longest_value() };
+            let limits = self.record.limits.as_deref().unwrap_or(founding);
+            self.encoding_memory = memory_for(content, self.spec(), limits).unwrap_or(u64::MAX);
         }
+    }
+
+    /// Memory that it takes while it is Ready and loaded.
+    pub(super) fn served_bytes(&self) -> u64 {
+        let Some(agreed) = self.ready() else { return 0 };
+        let table = || agreed.parameters.plan(self.spec()).map_or(u64::MAX, |plan| served_bytes(&plan));
+        agreed.parameters.plain_bytes.unwrap_or_else(table).saturating_add(self.manifest_bytes())
+    }
+
+    pub(super) fn manifest_bytes(&self) -> u64 {
+        self.record.manifest.as_ref().map_or(0, |manifest| manifest.len() as u64)
     }
 }
 
 impl State {
-    /// Memory that all rounds together reserve on each member.
-    pub fn reserved_bytes(&self) -> u64 {
-        self.lookup.reserved_bytes()
-    }
-
-    /// The most memory that a new round and `further_parts` more with this spec may ever reserve together, if each is started
-    /// once the one before is Ready; `None` if they cannot be encoded.
-    pub fn reservation_of(&self, spec: &RoundSpec, further_parts: u32) -> Option<u64> {
-        let limits = self.limits_for(spec);
-        let limits = limits.as_deref().unwrap_or(&self.cluster.limits);
-        let last = reservation(spec, limits).ok()?;
-        if further_parts == 0 {
-            return Some(last);
-        }
-        let ready = served_bytes(&spec.plan_for(spec.pair_limit(limits), spec.values.max_bytes()).ok()?);
-        Some(ready.saturating_mul(further_parts.into()).saturating_add(last))
-    }
-
-    /// The number of pairs for which a new round with this spec would reserve memory.
-    pub fn pair_limit_of(&self, spec: &RoundSpec) -> u64 {
-        spec.pair_limit(self.limits_for(spec).as_deref().unwrap_or(&self.cluster.limits))
-    }
-
     /// The smallest memory budget that any voter offers; `None` until every voter has registered.
     pub fn memory_budget_bytes(&self) -> Option<u64> {
         let raft = &self.configuration().raft;
         let voters = self.members().filter(|member| raft.is_voter(member.id));
         voters.map(|voter| voter.is_registered().then_some(voter.memory_budget_bytes)).min().flatten()
-    }
-
-    /// Rejects a round that does not fit into the members' memory.
-    pub fn admit(&self, id: &RoundId, bytes: u64) -> Result<(), Rejection> {
-        let budget = self.memory_budget_bytes().ok_or(Rejection::ClusterForming)?;
-        let limit = budget.saturating_sub(self.reserved_bytes());
-        if bytes > limit {
-            return Err(Rejection::MemoryBudgetExceeded { id: id.clone(), bytes, limit });
-        }
-        Ok(())
     }
 }
 

@@ -1,0 +1,144 @@
+//! The cluster's only rule for memory: each round must fit on one node when it is alone there, beside the lists in service.
+//!
+//! The leader writes that [ceiling](RoundSpec::ceiling) into the round's spec. Nothing is added up across rounds, because members
+//! take turns with their memory. So no round waits for another round's workers, or fails because of them.
+//!
+//! # Invariants
+//! - Whatever a round has published fits its ceiling.
+//! - A round with a bound, or one that is sealed at its deadline, fits at its largest, so none of its workers is refused for lack
+//!   of memory. A refusal would show the number of pairs, or leave a worker out.
+
+use std::collections::BTreeSet;
+
+use super::{
+    FieldViolation, Limits, OnDeadline, Phase, Rejection, Round, RoundSpec, State,
+    encoding_plan::EncodingPlanError,
+    layout::SMALL_CAPACITY,
+    memory::{Content, RECORD_BYTES, loading_bytes, memory_for, served_bytes},
+};
+use crate::ids::RoundId;
+
+/// A round's key index takes up to 64 bytes per key, and may take a quarter of the ceiling.
+const CEILING_BYTES_PER_KEY: u64 = 4 * 64;
+
+/// Content up to this size needs 14 MiB with the default options ...
+const SMALL_CONTENT: Content =
+    Content { pairs: SMALL_CAPACITY, bytes: 4 << 20, longest_value: RoundSpec::DEFAULT_VALUE_BYTES };
+/// ... so under a ceiling of this size, its chunks are spared the planning of a table.
+const AMPLE_CEILING_BYTES: u64 = 128 << 20;
+
+/// The least ceiling under which a round can hold this content.
+fn least_ceiling(content: Content, spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
+    Ok(memory_for(content, spec, limits)?.max(content.pairs.saturating_mul(CEILING_BYTES_PER_KEY)))
+}
+
+impl RoundSpec {
+    /// Whether the round must fit at its largest when it starts.
+    fn is_checked_in_advance(&self) -> bool {
+        self.max_pairs.is_some() || self.on_deadline == OnDeadline::Seal || self.hashed
+    }
+
+    /// The content that must fit when the round starts.
+    fn promised_content(&self, limits: &Limits) -> Content {
+        let whole = Content::whole(self, limits);
+        if self.is_checked_in_advance() { whole } else { Content { pairs: 0, bytes: 0, ..whole } }
+    }
+
+    /// The memory that a new round and `further_parts` more with this spec need, if each is started once the one before is Ready.
+    pub(super) fn memory_at_start(&self, further_parts: u32, limits: &Limits) -> Result<u64, Rejection> {
+        let whole = Content::whole(self, limits);
+        let plan = self.plan_for(whole.pairs, whole.longest_value).map_err(|error| unencodable(&error))?;
+        let last = match self.ceiling {
+            Some(_) => least_ceiling(self.promised_content(limits), self, limits),
+            None => memory_for(whole, self, limits),
+        };
+        let earlier = served_bytes(&plan).saturating_mul(further_parts.into());
+        Ok(last.map_err(|error| unencodable(&error))?.saturating_add(earlier))
+    }
+}
+
+/// Rejects a spec that is within the limits but cannot be encoded: too many pairs for values of that length.
+fn unencodable(error: &EncodingPlanError) -> Rejection {
+    let sentence = format!("too many pairs for values of this length: {error}");
+    Rejection::InvalidRequest { violations: vec![FieldViolation { field: "max_pairs", sentence }] }
+}
+
+impl Round {
+    /// Rejects content that exceeds the round's ceiling. Its other limits are checked already.
+    pub(super) fn check_ceiling(&self, content: Content, limits: &Limits) -> Result<(), Rejection> {
+        let spec = self.spec();
+        let Some(ceiling) = spec.ceiling else { return self.check_table(content, limits) };
+        let is_promised = spec.is_checked_in_advance() && content.longest_value <= spec.values.max_bytes();
+        let is_small = content.pairs <= SMALL_CONTENT.pairs
+            && content.bytes <= SMALL_CONTENT.bytes
+            && content.longest_value.max(spec.values.max_bytes()) <= SMALL_CONTENT.longest_value
+            && ceiling >= AMPLE_CEILING_BYTES;
+        if is_promised || is_small || least_ceiling(content, spec, limits).is_ok_and(|bytes| bytes <= ceiling) {
+            return Ok(());
+        }
+        Err(Rejection::ContentExceedsCeiling { id: self.id().clone(), ceiling })
+    }
+
+    /// The most memory that a member has to find for this round at once, as far as that is public.
+    fn public_need(&self, limits: &Limits) -> u64 {
+        let (spec, whole) = (self.spec(), Content::whole(self.spec(), limits));
+        let encoding = |pairs: u64, longest_value| {
+            let bytes = self.totals.charged_bytes.next_power_of_two().min(whole.bytes);
+            let content = if spec.is_checked_in_advance() { whole } else { Content { pairs, bytes, longest_value } };
+            memory_for(content, spec, limits).unwrap_or(u64::MAX)
+        };
+        match self.phase() {
+            Phase::Open => encoding(self.pairs().next_power_of_two().min(whole.pairs), whole.longest_value),
+            Phase::Sealed(sealing) => {
+                encoding(sealing.parameters.capacity, sealing.parameters.values(spec).max_bytes())
+            }
+            Phase::Ready(agreed) => agreed.parameters.plain_bytes.unwrap_or_else(|| {
+                agreed.parameters.plan(spec).map_or(u64::MAX, |plan| loading_bytes(&plan, limits.encoding_threads))
+            }),
+            Phase::Failed { .. } | Phase::Ended { .. } => 0,
+        }
+    }
+}
+
+impl State {
+    /// The ceiling for a round that starts now; `None` until every voter has registered.
+    pub fn ceiling(&self) -> Option<u64> {
+        Some(self.memory_budget_bytes()?.saturating_sub(self.memory_of_lists()))
+    }
+
+    /// Memory that the lists in service take on each member.
+    pub(super) fn memory_of_lists(&self) -> u64 {
+        self.rounds_in_service().map(Round::served_bytes).fold(0, u64::saturating_add)
+    }
+
+    /// Rejects a new round, which `further_parts` more will follow, unless it fits into the members' memory.
+    pub(super) fn check_memory(&self, id: &RoundId, spec: &RoundSpec, further_parts: u32) -> Result<(), Rejection> {
+        let bytes = spec.memory_at_start(further_parts, &self.limits_at_start(spec))?;
+        match spec.ceiling {
+            Some(ceiling) if bytes > ceiling => Err(Rejection::RoundExceedsCeiling { id: id.clone(), bytes, ceiling }),
+            Some(_) => Ok(()),
+            None => self.admit(id, bytes),
+        }
+    }
+
+    /// The least budget with which a member can encode and serve all present rounds.
+    pub(super) fn needed_budget_bytes(&self) -> u64 {
+        if self.adds_up_reservations() {
+            return self.reserved_memory_bytes();
+        }
+        let lists: BTreeSet<_> = self.rounds_in_service().map(Round::uid).collect();
+        let beside_lists = |round: &Round| {
+            let counted = if lists.contains(&round.uid()) { round.served_bytes() } else { 0 };
+            round.public_need(self.limits_of(round)).saturating_sub(counted)
+        };
+        let largest = self.live_rounds().map(beside_lists).max().unwrap_or(0);
+        let records = self.live_round_count() as u64 * RECORD_BYTES;
+        self.memory_of_lists().saturating_add(largest).max(records)
+    }
+
+    /// The number of rounds at which a leader refuses new ones, because their records would take a quarter of the budget; `None`
+    /// until every voter has registered. Applying an entry must not depend on it, since it is not part of any cluster version.
+    pub fn record_limit(&self) -> Option<u64> {
+        Some((self.memory_budget_bytes()? / 4 / RECORD_BYTES).max(1))
+    }
+}

@@ -111,9 +111,9 @@ reasons! {
         UploadSuperseded = "UPLOAD_SUPERSEDED", Aborted;
         /// The publication would exceed the round's maximum number of pairs.
         TooManyPairs = "TOO_MANY_PAIRS", ResourceExhausted;
-        /// The publication would exceed the maximum total size of a round's pairs.
+        /// The publication would exceed the maximum total size of a round's pairs, or the memory that a node has for one round.
         RoundTooLarge = "ROUND_TOO_LARGE", ResourceExhausted;
-        /// The round needs more memory than is left. It needs less with a lower `max_pairs`. Clients wait while other rounds are finishing.
+        /// The round would not fit into a node's memory, or into what is left of a team's quota. It needs less with a lower `max_pairs`.
         MemoryBudgetExceeded = "MEMORY_BUDGET_EXCEEDED", ResourceExhausted;
         /// The maximum number of rounds has been reached. Clients wait while other rounds are being deleted or are expiring.
         TooManyRounds = "TOO_MANY_ROUNDS", ResourceExhausted;
@@ -180,7 +180,7 @@ reasons! {
         Starting = "STARTING", Unavailable;
         /// The node has stopped serving because its disk is full, read-only or broken, or its data must not be served.
         StorageFailed = "STORAGE_FAILED", Unavailable;
-        /// The disks of most voters are nearly full; the cluster accepts no more rounds or pairs until rounds are
+        /// The disks of most voters are nearly full, or would be; the cluster accepts no more rounds or pairs until rounds are
         /// deleted.
         DiskFull = "DISK_FULL", ResourceExhausted;
         /// The node's pairs differ from those of its cluster. It serves nothing until `cluster add --replaces`

@@ -95,6 +95,17 @@ pub enum ApiError {
         /// Client addresses of the members that hold it.
         holders: Vec<String>,
     },
+    /// This node has the round's files, but not its table in memory.
+    #[error(
+        "this node is still loading the table of round {id}, or has too little memory for it (see silhouettectl cluster \
+         status); ask {}",
+        if holders.is_empty() { "again later".to_owned() } else { holders.join(" or ") }
+    )]
+    TableNotLoaded {
+        id: RoundId,
+        /// Client addresses of the other members that hold it.
+        holders: Vec<String>,
+    },
     /// The call names a different encoding than the round's.
     #[error("the request names a different encoding than that of round {id}; fetch the round's shape again")]
     EncodingMismatch { id: RoundId },

@@ -117,7 +117,7 @@ impl RetrievalService {
         let state = member.consensus.state();
         let agreed = state.live_round(uid).and_then(Round::ready);
         let holders = agreed.map_or_default(|agreed| other_holders(&state, agreed, member.consensus.member_id()));
-        Err(ApiError::RoundNotHeld { id, holders })
+        Err(ApiError::TableNotLoaded { id, holders })
     }
 
     /// The round that a request for a shape names, and whether it is a list that may be old.

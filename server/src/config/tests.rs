@@ -297,3 +297,17 @@ fn a_small_mirror_takes_fewer_connections_and_bytes() {
     assert_eq!(lowered, [512, 1_024, 32 << 20]);
     assert_eq!(fitted(524_288, 512 << 20).configuration.limits.connections.get(), 4_096, "nodes keep theirs");
 }
+
+#[test]
+fn the_limit_on_open_rounds_follows_the_limit_on_all_unless_it_is_set() {
+    let open_rounds = |variables: &[(&str, &str)]| {
+        let variables =
+            variables.iter().map(|(name, value)| (format!("SILHOUETTE__ROUNDS__{name}").into(), value.into()));
+        let arguments = Arguments::try_parse_from(["silhouette-server"]).expect("the arguments are valid");
+        EffectiveConfiguration::read(&arguments, variables).expect("it is valid").configuration.rounds.max_open_rounds
+    };
+    for (all, open) in [("10", 10), ("1024", 64), ("4096", 256), ("100000", 1_024)] {
+        assert_eq!(open_rounds(&[("MAX_ROUNDS", all)]), open);
+    }
+    assert_eq!((open_rounds(&[]), open_rounds(&[("MAX_OPEN_ROUNDS", "7")])), (1_024, 7));
+}

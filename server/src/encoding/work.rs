@@ -53,7 +53,7 @@ pub(super) struct RoundView {
     pub(super) reported: Option<EncodingOutcome>,
     pub(super) phase: PhaseView,
     pub(super) lane: Lane,
-    /// Whether encoding it takes more memory than this member has. It then waits for more, or for the others.
+    /// Whether encoding it, or without its pairs even fetching it, takes more memory than this member has. It then waits for more, or for the others.
     pub(super) is_oversized: bool,
 }
 
@@ -350,7 +350,8 @@ fn round_view(
         Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => return None,
     };
     let (reported, lane) = (round.record.reports.get(&member).copied(), Lane::of(round, memory));
-    let is_oversized = !round.is_shredded() && round.encoding_memory_bytes() > memory.budget_bytes;
+    let needed_bytes = if round.is_shredded() { state.charge_of(round) } else { round.encoding_memory_bytes() };
+    let is_oversized = needed_bytes > memory.budget_bytes;
     Some(RoundView {
         uid: round.uid(),
         order: round.record.order,

@@ -19,7 +19,7 @@ impl ApiError {
             Self::Mirror | Self::OnlyAtNodes { .. } => Reason::Mirror,
             Self::RoundNotReady { .. } => Reason::RoundNotReady,
             Self::RoundFailed { .. } => Reason::RoundFailed,
-            Self::RoundNotHeld { .. } | Self::MirrorOutOfContact => Reason::RoundNotHeld,
+            Self::RoundNotHeld { .. } | Self::TableNotLoaded { .. } | Self::MirrorOutOfContact => Reason::RoundNotHeld,
             Self::EncodingMismatch { .. } => Reason::EncodingMismatch,
             Self::QueryMalformed { .. } => Reason::QueryMalformed,
             Self::TooManyQueries { .. } => Reason::TooManyQueries,

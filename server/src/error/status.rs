@@ -9,6 +9,7 @@ use tonic_types::{ErrorDetails, StatusExt};
 
 use super::{ApiError, DOMAIN, Reason, RoundName};
 use crate::{
+    ids::RoundId,
     process::random_fraction,
     state::{FieldViolation, Rejection, UserKey},
 };
@@ -51,7 +52,7 @@ impl ApiError {
             }
             Self::RoundNotReady { id, phase } => vec![("roundId", id.to_string()), ("phase", phase.to_string())],
             Self::RoundFailed { id, why } => vec![("roundId", id.to_string()), ("why", why.clone())],
-            Self::RoundNotHeld { id, holders } => vec![("roundId", id.to_string()), ("holders", holders.join(","))],
+            Self::RoundNotHeld { id, holders } | Self::TableNotLoaded { id, holders } => of_holders(id, holders),
             Self::QueryMalformed { id, expected, found } => vec![
                 ("roundId", id.to_string()),
                 ("expectedBytes", expected.to_string()),
@@ -154,6 +155,10 @@ impl ApiError {
             _ => &[],
         }
     }
+}
+
+fn of_holders(id: &RoundId, holders: &[String]) -> Metadata {
+    vec![("roundId", id.to_string()), ("holders", holders.join(","))]
 }
 
 fn of_leader(address: Option<&str>) -> Metadata {

@@ -14,7 +14,7 @@ use super::{
     FieldViolation, Limits, OnDeadline, Phase, Rejection, Round, RoundSpec, State,
     encoding_plan::EncodingPlanError,
     layout::SMALL_CAPACITY,
-    memory::{Content, RECORD_BYTES, loading_bytes, memory_for, served_bytes},
+    memory::{Content, RECORD_BYTES, memory_for, served_bytes},
 };
 use crate::ids::RoundId;
 
@@ -92,9 +92,7 @@ impl Round {
             Phase::Sealed(sealing) => {
                 encoding(sealing.parameters.capacity, sealing.parameters.values(spec).max_bytes())
             }
-            Phase::Ready(agreed) => agreed.parameters.plain_bytes.unwrap_or_else(|| {
-                agreed.parameters.plan(spec).map_or(u64::MAX, |plan| loading_bytes(&plan, limits.encoding_threads))
-            }),
+            Phase::Ready(_) => self.memory.loading,
             Phase::Failed { .. } | Phase::Ended { .. } => 0,
         }
     }

@@ -4,7 +4,11 @@
 //! same one. It shows that length only rounded up to a power of two. Like the needs for memory, these rules may change only with a new
 //! cluster version.
 
-use silhouette_okvs::{ValueLayout, public_capacity};
+use std::{num::NonZeroUsize, sync::LazyLock};
+
+use lru::LruCache;
+use parking_lot::Mutex;
+use silhouette_okvs::{RowLayout, ValueLayout, public_capacity};
 use silhouette_pir::{HintSize, Plan};
 
 use super::{EncodingPlanError, Limits, RoundSpec};
@@ -18,6 +22,13 @@ const MIN_CHOSEN_BYTES: u32 = 8;
 
 /// The longest values that a round takes without stating their length. Every answer is as long as a row.
 const MAX_CHOSEN_BYTES: u32 = 1 << 10;
+
+/// What a plan follows from: capacity, rows, expected lookups and hint.
+type PlanInputs = (u64, RowLayout, u32, HintSize);
+
+/// The search for a plan is repeated for each start, large chunk and sealing, and most rounds ask for the same few.
+static RECENT_PLANS: LazyLock<Mutex<LruCache<PlanInputs, Plan>>> =
+    LazyLock::new(|| Mutex::new(LruCache::new(NonZeroUsize::new(256).expect("it is not 0"))));
 
 impl RoundSpec {
     pub fn chooses_length(&self) -> bool {
@@ -65,7 +76,14 @@ impl RoundSpec {
         let is_small_chosen = self.chooses_small_hint(capacity);
         // Readers still pad to the expected lookups, but a library's `get` makes only one.
         let lookups = if is_small_chosen { 1 } else { self.expected_lookups };
-        Plan::with_hint_size(capacity, rows, lookups, self.hint_with(is_small_chosen))
-            .map_err(|error| EncodingPlanError::Plan(error.to_string()))
+        let hint = self.hint_with(is_small_chosen);
+        let inputs = (capacity, rows, lookups, hint);
+        if let Some(plan) = RECENT_PLANS.lock().get(&inputs) {
+            return Ok(*plan);
+        }
+        let plan = Plan::with_hint_size(capacity, rows, lookups, hint)
+            .map_err(|error| EncodingPlanError::Plan(error.to_string()))?;
+        RECENT_PLANS.lock().put(inputs, plan);
+        Ok(plan)
     }
 }

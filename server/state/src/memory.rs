@@ -3,7 +3,7 @@
 //! All members must decide alike, whichever program version they run, so these needs follow from the numbers here and not from
 //! the code that encodes. The numbers and the planner may change only with a new cluster version.
 
-use std::num::NonZeroUsize;
+use std::{fmt, num::NonZeroUsize};
 
 use silhouette_okvs::Shape;
 use silhouette_pir::Plan;
@@ -135,27 +135,44 @@ pub fn loading_bytes(plan: &Plan, threads: u32) -> u64 {
     served_bytes(plan).saturating_add(hint_working_bytes(plan, threads))
 }
 
+/// The bytes of memory that a member needs for a sealed round.
+#[derive(Clone, Copy, Default)]
+pub(super) struct MemoryNeeds {
+    /// **Secret**, since it follows the number of pairs.
+    encoding: u64,
+    pub(super) loading: u64,
+    loaded: u64,
+}
+
+impl fmt::Debug for MemoryNeeds {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("MemoryNeeds(redacted)")
+    }
+}
+
 impl Round {
     /// Memory that a member needs to encode its pairs, once it is sealed. **Secret**, since it follows their number.
     pub fn encoding_memory_bytes(&self) -> u64 {
-        self.encoding_memory
+        self.memory.encoding
     }
 
-    pub(super) fn update_encoding_memory(&mut self, founding: &Limits) {
-        // The pairs no longer change, so once is enough.
-        if self.encoding_memory == 0 && self.secret.cell_seed.is_some() {
-            let content =
-                Content { pairs: self.pairs(), bytes: self.totals.charged_bytes, longest_value: self.longest_value() };
-            let limits = self.record.limits.as_deref().unwrap_or(founding);
-            self.encoding_memory = memory_for(content, self.spec(), limits).unwrap_or(u64::MAX);
-        }
+    pub(super) fn update_memory_needs(&mut self, founding: &Limits) {
+        let Some(parameters) = self.parameters() else { return };
+        let (spec, limits) = (self.spec(), self.record.limits.as_deref().unwrap_or(founding));
+        let content =
+            Content { pairs: self.pairs(), bytes: self.totals.charged_bytes, longest_value: self.longest_value() };
+        let encoding = if self.is_shredded() { 0 } else { memory_for(content, spec, limits).unwrap_or(u64::MAX) };
+        let (loading, loaded) = match (parameters.plain_bytes, parameters.plan(spec)) {
+            (Some(bytes), _) => (bytes, bytes),
+            (None, Ok(plan)) => (loading_bytes(&plan, limits.encoding_threads), served_bytes(&plan)),
+            (None, Err(_)) => (u64::MAX, u64::MAX),
+        };
+        self.memory = MemoryNeeds { encoding, loading, loaded };
     }
 
     /// Memory that it takes while it is Ready and loaded.
     pub(super) fn served_bytes(&self) -> u64 {
-        let Some(agreed) = self.ready() else { return 0 };
-        let table = || agreed.parameters.plan(self.spec()).map_or(u64::MAX, |plan| served_bytes(&plan));
-        agreed.parameters.plain_bytes.unwrap_or_else(table).saturating_add(self.manifest_bytes())
+        self.ready().map_or(0, |_| self.memory.loaded.saturating_add(self.manifest_bytes()))
     }
 
     pub(super) fn manifest_bytes(&self) -> u64 {

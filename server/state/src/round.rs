@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     ChunkKey, CommittedUpload, EncodingOutcome, EncodingParameters, Limits, OnConflict, Publication, RoundSpec,
-    SecretSeed, charge::ChargedSize, encoding_plan::EncodingPlan, index::KeyIndex,
+    SecretSeed, charge::ChargedSize, encoding_plan::EncodingPlan, index::KeyIndex, memory::MemoryNeeds,
 };
 use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName};
 
@@ -25,8 +25,8 @@ pub struct Round {
     pub secret: RoundSecret,
     /// Memory that the round reserves on each member below cluster version 9; derived from its record.
     pub(super) reserved: u64,
-    /// Once it is sealed: the memory that encoding its pairs takes; derived.
-    pub(super) encoding_memory: u64,
+    /// Derived once it is sealed.
+    pub(super) memory: MemoryNeeds,
     /// The size of its files, and the content from which that was estimated while it was open; both are derived.
     pub(super) charge: u64,
     pub(super) charged_size: Option<ChargedSize>,
@@ -343,7 +343,7 @@ impl Round {
             record,
             secret,
             reserved: 0,
-            encoding_memory: 0,
+            memory: MemoryNeeds::default(),
             charge: 0,
             charged_size: None,
             is_phase_restored: true,
@@ -358,9 +358,9 @@ impl Round {
 
     /// Derives its sizes for its present phase, in a cluster that was founded with these limits.
     pub(super) fn update_sizes(&mut self, founding: &Limits) {
-        self.reserve(founding);
+        self.update_memory_needs(founding);
         self.update_charge(founding);
-        self.update_encoding_memory(founding);
+        self.reserve(founding);
     }
 
     pub fn uid(&self) -> RoundUid {

@@ -135,9 +135,9 @@ fn only_a_ready_hashed_round_takes_a_manifest_of_a_valid_size() {
         assert_eq!(invalid_field(attach(machine, 3, b"m", None)), "round_uid");
         assert_eq!(attach(machine, 4, b"m", None), Err(Rejection::RoundNotFound { uid: uid(4) }));
     });
-    let reserved = machine.reserved_memory_bytes();
+    let stored = machine.stored_bytes();
     attach(&mut machine, 1, &vec![7; MAX_MANIFEST_BYTES], None).unwrap();
-    assert_eq!(machine.reserved_memory_bytes(), reserved + MAX_MANIFEST_BYTES as u64);
+    assert_eq!(machine.stored_bytes(), stored + MAX_MANIFEST_BYTES as u64);
 }
 
 #[test]

@@ -89,7 +89,7 @@ fn an_invalid_value_is_refused_with_its_key_and_variable() {
         ("ROUNDS__ENCODING_THREADS=0", "ENCODING_THREADS: `rounds.encoding_threads` must be 1 to 1024"),
         ("ROUNDS__MAX_WORKERS=0", "MAX_WORKERS: `rounds.max_workers` must not be 0"),
         ("ROUNDS__MAX_OPEN_ROUNDS=0", "MAX_OPEN_ROUNDS: `rounds.max_open_rounds` must not be 0"),
-        ("ROUNDS__MAX_OPEN_ROUNDS=1025", "MAX_OPEN_ROUNDS: `rounds.max_open_rounds` must not be more than"),
+        ("ROUNDS__MAX_OPEN_ROUNDS=16385", "MAX_OPEN_ROUNDS: `rounds.max_open_rounds` must not be more than"),
         ("ROUNDS__MAX_BYTES_PER_ROUND=0", "MAX_BYTES_PER_ROUND: `rounds.max_bytes_per_round` must not be 0"),
         ("ROUNDS__DEFAULT_RETENTION_MS=0", "RETENTION_MS: `rounds.default_retention_ms` must be 1 to 315360000000"),
         ("ROUNDS__TOMBSTONE_MS=315360000001", "TOMBSTONE_MS: `rounds.tombstone_ms` must be 0 to 315360000000"),

@@ -196,7 +196,7 @@ const ADVICE: &[(&str, &str)] = &[
     ("silhouette_tls_reload_failed", "Alert: 1 for 5 minutes. `silhouettectl cluster status` shows the cause."),
     ("silhouette_tls_plaintext_callers", "0 on every node means that plaintext can be refused."),
     ("silhouette_memory_reserved_bytes", "A new round must fit into the rest of `silhouette_memory_budget_bytes`."),
-    ("silhouette_cache_load_seconds_total", "A rate near 1 means that the cache thrashes."),
+    ("silhouette_cache_load_seconds", "A rate near 1 means that the cache thrashes."),
     (
         "silhouette_memory_budget_bytes",
         "If it is below `silhouette_memory_offered_bytes`, another voter offers less memory and limits the cluster.",

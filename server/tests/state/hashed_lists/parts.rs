@@ -4,7 +4,7 @@ use silhouette_okvs::ValueLayout;
 use silhouette_proto::MAX_LIST_PARTS;
 use silhouette_server::{
     ids::MemberId,
-    state::{Command, Due, EndCause, Limits, MemberRecord, Phase, PhaseName, Rejection, RoundSpec},
+    state::{Command, Due, EndCause, Limits, MemberRecord, Phase, PhaseName, Rejection, Round, RoundSpec},
 };
 
 use super::{
@@ -154,19 +154,21 @@ fn an_expiry_that_a_manifest_has_overtaken_brings_no_earlier_list_back() {
 }
 
 #[test]
-fn a_first_part_is_admitted_exactly_if_the_last_one_will_be() {
-    let part = RoundSpec { max_pairs: Some(2_000), ..hashed() };
-    let mut machine = with_rounds(1);
-    let earlier = machine.reserved_memory_bytes();
-    let bytes = machine.charge_at_start(&part, 2);
-    offer(&mut machine, earlier + bytes - 1);
-    let refused = Rejection::MemoryBudgetExceeded { id: list(2), bytes, limit: bytes - 1 };
-    assert_eq!(machine.check_further_parts(&list(2), &part, 2), Err(refused));
-    offer(&mut machine, earlier + bytes);
-    assert_eq!(machine.check_further_parts(&list(2), &part, 2), Ok(()));
-    (2..=3).for_each(|n| encode(&mut machine, n, part.clone()));
-    start(&mut machine, 4, "daily/4", part).unwrap();
-    assert_eq!(machine.reserved_memory_bytes(), earlier + bytes);
+fn all_parts_of_a_new_list_must_fit_beside_the_list_in_service_but_not_beside_the_rollback_list() {
+    let mut machine = with_two_lists();
+    machine.apply(Command::SetLimits { changes: [("max_rounds".to_owned(), 20)].into() }).unwrap();
+    let check = |machine: &Machine, further_parts| {
+        let part = RoundSpec { max_pairs: Some(2_000), ceiling: machine.ceiling(), ..hashed() };
+        machine.check_further_parts(&list(7), &part, further_parts)
+    };
+    let in_service = machine.reserved_memory_bytes();
+    assert!(machine.rounds_in_service().map(Round::uid).eq([3, 4, 5].map(uid)) && in_service > 0);
+    offer(&mut machine, in_service);
+    let Err(Rejection::RoundExceedsCeiling { bytes, ceiling: 0, .. }) = check(&machine, 2) else { panic!() };
+    offer(&mut machine, in_service + bytes - 1);
+    assert!(check(&machine, 2).is_err() && check(&machine, 1).is_ok());
+    offer(&mut machine, in_service + bytes);
+    assert_eq!(check(&machine, 2), Ok(()));
 }
 
 #[test]
@@ -179,10 +181,17 @@ fn a_billion_short_fingerprints_can_be_replaced_within_a_budget_of_17_gibibytes(
             machine.apply(Command::RegisterMember { record }).unwrap();
         }
         let (max_pairs, values) = (Some(buckets), ValueLayout::Fixed { bytes });
-        let part = RoundSpec { max_pairs, values, small_hint: true, expected_lookups: 1, ..hashed() };
+        let part = RoundSpec {
+            max_pairs,
+            values,
+            small_hint: true,
+            expected_lookups: 1,
+            ceiling: machine.ceiling(),
+            ..hashed()
+        };
         // The old list in service, and the new one.
         assert_eq!(machine.check_further_parts(&list(1), &part, 7), Ok(()), "{buckets} buckets");
-        assert!(machine.check_further_parts(&list(1), &part, 11).is_err(), "a rollback list does not fit as well");
+        assert!(machine.check_further_parts(&list(1), &part, 11).is_err(), "a third list does not fit as well");
     }
 }
 

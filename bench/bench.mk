@@ -1,7 +1,7 @@
 # The parts of `make bench`, each of which is a target bench-run-PART. Included by the Makefile; see bench/README.md.
 
 BENCH_DEFAULT := release defaults interfaces steps okvs pir scan system browser
-BENCH_OPTIONAL := rounds checks lists limits large mirrors readers load profile
+BENCH_OPTIONAL := rounds checks lists limits large mirrors readers capacity load profile
 
 .PHONY: bench-builds bench-python $(addprefix bench-run-,$(BENCH_DEFAULT) $(BENCH_OPTIONAL))
 
@@ -32,6 +32,9 @@ bench-run-checks: bench-builds
 
 bench-run-defaults: bench-builds
 	$(call COMPARE,defaults)
+
+bench-run-capacity: bench-builds
+	$(call COMPARE,capacity $(addprefix --case ,$(CASES)))
 
 # The optimised package has a folder of its own, so that it does not replace the one that the tests use.
 OPTIMISED_PYTHON := $(TARGET)/bench/python

@@ -70,5 +70,7 @@ pub const DEFAULT_LIMITS: &str = "default-limits";
 pub const STEPS: &str = "steps";
 /// Core numbers with a party for each vertex.
 pub const PARTIES: &str = "parties";
+/// How many rounds a pod takes, under a real memory limit.
+pub const POD_CAPACITY: &str = "pod-capacity";
 /// The results of `make bench PARTS=load`.
 pub const LOAD: &str = "load";

@@ -5,14 +5,12 @@ pub(crate) mod workers;
 
 use std::{
     path::Path,
-    sync::mpsc::{self, RecvTimeoutError},
-    thread,
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use futures::future::{join_all, try_join_all};
-use silhouette_client::{ClientBuilder, Mode, RoundUid};
+use silhouette_client::{Client, Mode, RoundUid};
 use silhouette_harness::{cluster::Cluster, rounds::live_members};
 use silhouette_report::{
     parts::BUSY_CLUSTER,
@@ -23,7 +21,8 @@ use workers::{Workers, Workload, look_up};
 
 use crate::{
     etcd::Etcd,
-    rounds::{cluster, configuration, median},
+    rounds::{cluster, median},
+    separate_reader::SeparateReader,
     usage::cpu_seconds,
 };
 
@@ -36,10 +35,8 @@ const PAIRS: u64 = 1_000;
 const TURNS: usize = 5;
 const TARGET_ROUNDS_PER_SECOND: f64 = 50.0;
 
-/// How long a burst offers twice the cluster's throughput.
+/// The time within which all rounds of a burst begin.
 const BURST_SECONDS: f64 = 4.0;
-/// The pause between the lookups of the separate reader.
-const READER_PAUSE: Duration = Duration::from_millis(50);
 
 /// The figures of one turn.
 pub(crate) struct Turn {
@@ -65,9 +62,7 @@ impl Turn {
 }
 
 pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
-    // Nothing is deleted on either side, and the default limit has room for only four turns.
-    let configuration = configuration().number("rounds.max_rounds", 20_000);
-    let (mut cluster, etcd) = (Cluster::of(3, configuration).await?, Etcd::start(etcd).await?);
+    let (mut cluster, etcd) = (cluster(3).await?, Etcd::start(etcd).await?);
     let (mut default, mut bounded, mut plain, mut theirs) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for turn in 0..TURNS {
         default.push(turn_without_flags().await?);
@@ -128,51 +123,53 @@ pub(crate) async fn our_turn(cluster: &mut Cluster, name: &str, workload: Worklo
     Ok(Turn::new(whole_turn, processor_seconds(&processes)? - before, &whole_rounds))
 }
 
-/// The reader has a thread and a connection of its own. Otherwise its lookups would mostly wait behind the tasks of the workers.
 async fn measure_separate_reader(report: &mut Report, cluster: &mut Cluster) -> Result<()> {
     let round = Workers::of(cluster, Workload::Unread)?.run("earlier".to_owned()).await?;
-    let (builder, (stop, stopped)) = (cluster.client_builder(), mpsc::channel());
-    let reader = thread::spawn(move || read_until(builder, round, &stopped));
+    let builder = cluster.client_builder();
+    let query = async move |client: &Client| look_up(client, round, 0, Mode::Pir).await;
+    let reader = SeparateReader::start(|| Ok(builder.build()?), query)?;
     for turn in 0..TURNS {
         our_turn(cluster, &format!("beside-a-reader-{turn}"), Workload::Bounded).await?;
     }
-    drop(stop);
-    let mut milliseconds = reader.join().map_err(|_| anyhow!("the reader has panicked"))??;
-    milliseconds.sort_by(f64::total_cmp);
+    let latencies = reader.take_latencies()?;
     for (name, percent) in [("median", 50), ("99th percentile", 99)] {
         let name = format!("a separate reader's private lookup, {name}");
-        report.add(Row::new(BUSY_CLUSTER, name, "ms", milliseconds[milliseconds.len() * percent / 100]))?;
+        report.add(Row::new(BUSY_CLUSTER, name, "ms", latencies.percentile(percent)))?;
     }
     Ok(())
 }
 
-/// Returns the milliseconds of each lookup.
-fn read_until(builder: ClientBuilder, round: RoundUid, stopped: &mpsc::Receiver<()>) -> Result<Vec<f64>> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let (client, mut milliseconds) = (builder.build()?, Vec::new());
-        while stopped.recv_timeout(READER_PAUSE) == Err(RecvTimeoutError::Timeout) {
-            let begun = Instant::now();
-            look_up(&client, round, 0, Mode::Pir).await?;
-            milliseconds.push(begun.elapsed().as_secs_f64() * 1e3);
-        }
-        Ok(milliseconds)
-    })
+async fn measure_burst(report: &mut Report, cluster: &Cluster, rounds_per_second: f64) -> Result<()> {
+    let burst = Burst::run(cluster, Workload::Bounded, (rounds_per_second * BURST_SECONDS) as u32).await?;
+    report.add(burst.failures(BUSY_CLUSTER, "a burst: rounds that fail or stay half filled"))?;
+    report.add(Row::new(BUSY_CLUSTER, "a burst: time until all rounds are done", "s", burst.seconds))
 }
 
-/// Begins rounds at a fixed rate, whether or not earlier ones are done. A round fails if any of its workers does.
-async fn measure_burst(report: &mut Report, cluster: &Cluster, rounds_per_second: f64) -> Result<()> {
-    let (workers, begun) = (Workers::of(cluster, Workload::Bounded)?, tokio::time::Instant::now());
-    let round = async |number: u32| {
-        tokio::time::sleep_until(begun + Duration::from_secs_f64(f64::from(number) / rounds_per_second)).await;
-        workers.run(format!("burst/{number}")).await
-    };
-    let outcomes = join_all((0..(rounds_per_second * BURST_SECONDS) as u32).map(round)).await;
-    let seconds = begun.elapsed().as_secs_f64();
-    let failures: Vec<_> = outcomes.iter().filter_map(|outcome| outcome.as_ref().err()).collect();
-    let first = failures.first().map_or_default(|error| format!("; the first failure: {error:#}"));
-    let failed = Row::new(BUSY_CLUSTER, "a burst: rounds that fail or stay half filled", "", failures.len() as f64);
-    report.add(failed.noting(&format!("of {} rounds{first}", outcomes.len())).guard(Bound::AtMost(0.0)))?;
-    report.add(Row::new(BUSY_CLUSTER, "a burst: time until all rounds are done", "s", seconds))
+/// Rounds that were begun at a fixed rate, whether or not earlier ones were done.
+pub(crate) struct Burst {
+    /// The time until all were done.
+    pub(crate) seconds: f64,
+    outcomes: Vec<Result<RoundUid>>,
+}
+
+impl Burst {
+    pub(crate) async fn run(cluster: &Cluster, workload: Workload, rounds: u32) -> Result<Self> {
+        let (workers, begun) = (Workers::of(cluster, workload)?, tokio::time::Instant::now());
+        let round = async |number: u32| {
+            tokio::time::sleep_until(begun + Duration::from_secs_f64(BURST_SECONDS) * number / rounds).await;
+            workers.run(format!("burst/{number}")).await
+        };
+        let outcomes = join_all((0..rounds).map(round)).await;
+        Ok(Self { seconds: begun.elapsed().as_secs_f64(), outcomes })
+    }
+
+    /// The guard that no round fails. A round fails if any of its workers does.
+    pub(crate) fn failures(&self, part: &str, name: &str) -> Row {
+        let failures: Vec<_> = self.outcomes.iter().filter_map(|outcome| outcome.as_ref().err()).collect();
+        let first = failures.first().map_or_default(|error| format!("; the first failure: {error:#}"));
+        let row = Row::new(part, name, "", failures.len() as f64);
+        row.noting(&format!("of {} rounds{first}", self.outcomes.len())).guard(Bound::AtMost(0.0))
+    }
 }
 
 /// The numbers of the keys that a worker looks up, each of which another worker has published.

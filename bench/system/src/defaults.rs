@@ -75,7 +75,7 @@ pub(crate) async fn measure(report: &mut Report, builds: &Builds) -> Result<()> 
 
     let ((before, _), (now, refusal)) = (count_open_rounds(old).await?, count_open_rounds(new).await?);
     let row = Row::new(DEFAULTS, "small rounds open at once in a default pod", OPEN_ROUNDS, now);
-    report.add(row.beside(&release, before).noting(&refusal).guard(Bound::AtLeast(40.0)))?;
+    report.add(row.beside(&release, before).noting(&refusal).guard(Bound::AtLeast(1_024.0)))?;
     measure_burst(report, new).await
 }
 

@@ -2,6 +2,7 @@
 
 mod agent_connection;
 mod busy_cluster;
+mod capacity;
 mod check_costs;
 mod cores;
 mod crowds;
@@ -25,6 +26,7 @@ mod publishing;
 mod readers;
 mod recovery;
 mod rounds;
+mod separate_reader;
 mod signed_list;
 mod sizes;
 mod steps;
@@ -65,7 +67,7 @@ struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Everything but the load test and the comparisons with a release.
+    /// Everything but the load test, the capacity of a pod, and the comparisons with a release.
     All {
         #[arg(long, value_name = "FILE")]
         etcd: PathBuf,
@@ -106,6 +108,14 @@ enum Benchmark {
     },
     /// Rounds without flags, beside an earlier release: lookups, processor time, open rounds and a burst.
     Defaults(Builds),
+    /// How many rounds a pod takes, under a real memory limit. It needs root.
+    Capacity {
+        #[command(flatten)]
+        builds: Builds,
+        /// Runs only this case. It can be repeated.
+        #[arg(long = "case", value_name = "CASE")]
+        cases: Vec<capacity::Case>,
+    },
     /// Python's `Steps`.
     Steps {
         /// An interpreter with the optimised package.
@@ -221,6 +231,7 @@ impl Benchmark {
             Self::Rounds(builds) => small_rounds::measure(report, builds).await,
             Self::Checks { builds, keys } => checks::measure(report, builds, *keys).await,
             Self::Defaults(builds) => defaults::measure(report, builds).await,
+            Self::Capacity { builds, cases } => capacity::measure(report, builds, cases).await,
             Self::Steps { python } => steps::measure(report, python).await,
             Self::Interfaces { python } => interfaces::measure(report, python).await,
             Self::Step { etcd } => iteration::measure(report, etcd).await,

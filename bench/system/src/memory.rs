@@ -1,8 +1,9 @@
-//! One node: the memory that a round takes, beside what admission has counted.
+//! One node: the memory that a round takes, beside what admission expects.
 
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use silhouette_client::Error;
 use silhouette_harness::{cluster::Cluster, node::Node, waiting::within};
 use silhouette_report::{
     parts::DETAILS,
@@ -11,7 +12,7 @@ use silhouette_report::{
 };
 use tokio::time::sleep;
 
-use crate::rounds::{Workers, cluster};
+use crate::rounds::{Workers, cluster, configuration};
 
 const WORKERS: usize = 16;
 /// Each with the target for a Ready round, in MB.
@@ -23,6 +24,8 @@ const MORE_ROUNDS: u32 = 4;
 const TIME_LIMIT: Duration = Duration::from_mins(3);
 /// Freed memory is given back within a second or two.
 const GIVEN_BACK: Duration = Duration::from_secs(3);
+/// A budget that neither size fits.
+const TOO_FEW_BYTES: u64 = 16 << 20;
 
 /// Measures each size on a node of its own.
 pub(crate) async fn measure(report: &mut Report) -> Result<()> {
@@ -37,10 +40,11 @@ async fn memory(report: &mut Report, size: Size, target: f64) -> Result<()> {
     let (node, workers) = (cluster.node(0), Workers::of(&cluster, WORKERS)?);
     let matrix = size.plan()?.matrix_bytes() as f64;
     let before = node.memory()?.resident as f64;
-    let spec_bytes = reserved_while_open(&cluster, &workers, size).await?;
+    workers.publish("measured", size.pairs(), size.value_bytes).await?;
     let peak = node.memory()?.peak as f64 - before;
     let name = format!("peak memory of a node while {size} are published and encoded");
-    let row = Row::new(DETAILS, name, "MB", peak / 1e6).beside("what admission counted", spec_bytes / 1e6);
+    let row =
+        Row::new(DETAILS, name, "MB", peak / 1e6).beside("what admission counted", worst_case_bytes(size).await? / 1e6);
     report.add(row.ratio_guard(Bound::AtMost(1.0)))?;
 
     // The first round also fills the database's caches, which do not grow with further rounds.
@@ -69,13 +73,13 @@ async fn at_rest(node: &Node) -> Result<f64> {
     Ok(node.memory()?.resident as f64)
 }
 
-/// Publishes a round, and returns its reservation before it was Ready.
-async fn reserved_while_open(cluster: &Cluster, workers: &Workers, size: Size) -> Result<f64> {
-    let reserved = cluster.node(0).metric("silhouette_memory_reserved_bytes");
-    // An open, empty round reserves its maximum.
-    let open = workers.open("reserved", size.pairs(), size.value_bytes).await?;
-    let reserved = reserved.await?;
-    workers.delete(open).await?;
-    workers.publish("measured", size.pairs(), size.value_bytes).await?;
-    Ok(reserved)
+/// The memory that admission counts for a bounded round. A node names it only when it refuses the round.
+async fn worst_case_bytes(size: Size) -> Result<f64> {
+    let cluster = Cluster::of(1, configuration().number("memory.budget_bytes", TOO_FEW_BYTES)).await?;
+    let outcome = Workers::of(&cluster, WORKERS)?.open("refused", size.pairs(), size.value_bytes).await;
+    cluster.passed();
+    match outcome.err().context("a round was admitted that cannot fit")?.downcast()? {
+        Error::Refused(refusal) => Ok(refusal.metadata("bytes").with_context(|| refusal.to_string())?.parse()?),
+        error => Err(error.into()),
+    }
 }

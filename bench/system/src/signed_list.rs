@@ -142,7 +142,7 @@ impl Publisher {
 }
 
 /// The list of the [hashes](hash) of these numbers.
-fn list_of(mut builder: ListBuilder, numbers: Range<u64>) -> Result<List> {
+pub(crate) fn list_of(mut builder: ListBuilder, numbers: Range<u64>) -> Result<List> {
     for number in numbers {
         builder.add(&hash(number), b"")?;
     }

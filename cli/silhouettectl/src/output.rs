@@ -9,6 +9,7 @@ use std::{
 
 use clap::Args;
 use console::measure_text_width;
+use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_text::{is_display_control, is_plain_ascii, printable_json};
 
@@ -104,6 +105,11 @@ const MAX_ALIGNED_WIDTH: u32 = 128;
 /// A value, or `<none>`.
 pub(crate) fn or_none(value: Option<impl ToString>) -> String {
     value.map(|value| value.to_string()).filter(|value| !value.is_empty()).unwrap_or_else(|| NONE.to_owned())
+}
+
+/// A number of bytes without the space before its unit, such as `1.50MiB`, so that scripts can split a row at spaces.
+pub(crate) fn size_cell(bytes: u64) -> String {
+    BinaryBytes(bytes).to_string().replace(' ', "")
 }
 
 /// A table under construction. Columns that only the wide format has come before the last column.

@@ -19,8 +19,8 @@ Examples:
   silhouettectl cluster limits max_pairs=16777216 \\
     max_bytes_per_round=2000000000")]
 pub(crate) struct Limits {
-    /// New limits for the rounds that start afterwards. A raised limit applies only to rounds that ask for it, so other
-    /// rounds reserve no more memory than before [default: show all limits]
+    /// New limits for the rounds that start afterwards. A raised limit applies only to rounds that ask for it
+    /// [default: show all limits]
     #[arg(value_name = "NAME=NUMBER", value_parser = change)]
     changes: Vec<(String, u64)>,
     #[command(flatten)]

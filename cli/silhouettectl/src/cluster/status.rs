@@ -10,7 +10,6 @@ use std::{
 use clap::Args;
 pub(crate) use findings::{Finding, findings};
 use futures::future::join;
-use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_client::{Client, Error, MemberId, NodeStatus, Reason};
 use silhouette_proto::v1::{self, CheckReason};
@@ -20,7 +19,7 @@ use tokio::time::timeout;
 use super::members::{AddressesDocument, ConfigurationDocument};
 use crate::{
     failure::{Exit, Failure},
-    output::{Table, View, or_none},
+    output::{Table, View, or_none, size_cell},
     session::Session,
 };
 
@@ -40,7 +39,11 @@ Examples:
 Problems are listed below the table, worst first: what was observed, why it
 matters, what to do and the command for it. The exit code is 5 if there are
 errors, but not if there are only warnings. A series gets a warning once its
-signature has less than a quarter of its validity left."
+signature has less than a quarter of its validity left.
+
+With -o wide, STORED is the disk space that all rounds take or will take, CACHE
+is the memory that cached tables use and may use, and MISSES counts how often a
+query had to wait for its table to be loaded."
 )]
 pub(crate) struct Status {}
 
@@ -83,7 +86,7 @@ pub(crate) fn distinct(nodes: impl IntoIterator<Item = Node>) -> Vec<Node> {
 impl View for ClusterStatus {
     fn table(&self, wide: bool) -> String {
         let header = ["ENDPOINT", "MEMBER", "VERSION", "DISK", "ROLE", "TERM", "INDEX", "APPLIED", "ROUNDS"];
-        let more = if wide { &["NAME", "INSTANCE"][..] } else { &[] };
+        let more = if wide { &["NAME", "INSTANCE", "STORED", "CACHE", "MISSES"][..] } else { &[] };
         let mut table = Table::new(header, more.iter().copied(), "ERRORS");
         self.nodes.iter().for_each(|node| node.add_to(&mut table, wide));
         let mut text = table.render();
@@ -172,6 +175,14 @@ pub(crate) struct Answer {
     pub(crate) disk_free_bytes: Option<u64>,
     /// Null if unknown to the node.
     pub(crate) disk_total_bytes: Option<u64>,
+    /// The disk space that the files of all rounds take, or will take.
+    pub(crate) stored_bytes: u64,
+    pub(crate) cache_bytes: u64,
+    pub(crate) cache_capacity_bytes: u64,
+    /// How often the node has had to load a table for a query since it started.
+    pub(crate) cache_misses: u64,
+    /// Some of the rounds that the node has too little memory to encode or to load.
+    pub(crate) oversized_rounds: Vec<String>,
     pub(crate) rounds_held: u32,
     pub(crate) rounds_known: u32,
     pub(crate) rounds_at_risk: u32,
@@ -293,8 +304,7 @@ impl Node {
             self.endpoint.clone(),
             cell(|answer| or_none(answer.member_id)),
             cell(|answer| answer.version.clone()),
-            // Cells contain no spaces: "1.50 MiB" becomes "1.50MiB".
-            cell(|answer| BinaryBytes(answer.disk_bytes).to_string().replace(' ', "")),
+            cell(|answer| size_cell(answer.disk_bytes)),
             cell(|answer| answer.role.clone()),
             cell(|answer| answer.term.to_string()),
             cell(|answer| answer.last_index.to_string()),
@@ -302,7 +312,13 @@ impl Node {
             cell(|answer| format!("{}/{}", answer.rounds_held, answer.rounds_known)),
         ];
         let more = if wide {
-            vec![cell(|answer| answer.name.clone()), cell(|answer| answer.instance_id.clone())]
+            vec![
+                cell(|answer| answer.name.clone()),
+                cell(|answer| answer.instance_id.clone()),
+                cell(|answer| size_cell(answer.stored_bytes)),
+                cell(|answer| format!("{}/{}", size_cell(answer.cache_bytes), size_cell(answer.cache_capacity_bytes))),
+                cell(|answer| answer.cache_misses.to_string()),
+            ]
         } else {
             vec![]
         };
@@ -348,6 +364,11 @@ impl From<NodeStatus> for Answer {
             disk_bytes: message.disk_bytes,
             disk_free_bytes: knows_disk.then_some(message.disk_free_bytes),
             disk_total_bytes: knows_disk.then_some(message.disk_total_bytes),
+            stored_bytes: message.stored_bytes,
+            cache_bytes: message.cache_bytes,
+            cache_capacity_bytes: message.cache_capacity_bytes,
+            cache_misses: message.cache_misses,
+            oversized_rounds: message.oversized_round_ids,
             rounds_held: message.rounds_held,
             rounds_known: message.rounds_known,
             rounds_at_risk: message.rounds_at_risk,
@@ -443,6 +464,11 @@ mod tests {
             disk_bytes: 3 << 19,
             disk_free_bytes: None,
             disk_total_bytes: None,
+            stored_bytes: 5 << 20,
+            cache_bytes: 1 << 20,
+            cache_capacity_bytes: 1 << 29,
+            cache_misses: 7,
+            oversized_rounds: Vec::new(),
             rounds_held: 2,
             rounds_known: 3,
             rounds_at_risk: 0,
@@ -501,6 +527,14 @@ ENDPOINT         MEMBER   VERSION   DISK      ROLE     TERM     INDEX    APPLIED
 127.0.0.1:7613   <none>   <none>    <none>    <none>   <none>   <none>   <none>    <none>   UNREACHABLE
 ";
         assert!(status.table(false).starts_with(expected), "{}", status.table(false));
+    }
+
+    #[test]
+    fn the_wide_table_shows_the_stored_bytes_and_the_cache() {
+        let table = ClusterStatus::new([node(1, "leader", &[])], None).table(true);
+        let last_cells = |line: &str| line.split_whitespace().skip(11).collect::<Vec<_>>().join(" ");
+        let shown: Vec<_> = table.lines().take(2).map(last_cells).collect();
+        assert_eq!(shown, ["STORED CACHE MISSES ERRORS", "5.00MiB 1.00MiB/512.00MiB 7 <none>"]);
     }
 
     #[test]

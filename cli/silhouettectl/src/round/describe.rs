@@ -161,7 +161,7 @@ impl View for Description {
         fields.add("Age", &age(round.age()));
         fields.add("Workers", &format!("{}/{}", round.workers_published, round.workers_expected));
         fields.add("Capacity", &or_none(round.capacity));
-        fields.add("Reserved memory", &BinaryBytes(round.reserved_bytes));
+        fields.add("Disk space", &BinaryBytes(round.reserved_bytes));
         fields.add("Encoding", &or_none(round.encoding_digest));
         fields.add("Reseals", &round.reseal);
         if let Some((list, parts)) = &self.parts {

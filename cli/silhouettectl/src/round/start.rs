@@ -25,8 +25,7 @@ use crate::{
 Examples:
   silhouettectl round start levels-1 --workers 8
   silhouettectl round start levels-2 --workers alice,bob --value-type f64
-  silhouettectl round start levels-3 --workers 8 --max-pairs 1000 \\
-    --deadline 10m --on-deadline seal
+  silhouettectl round start levels-3 --workers 8 --deadline 10m --on-deadline seal
   silhouettectl round start levels-4 --workers 8 --dry-run")]
 pub(crate) struct Start {
     /// Id of the new round: up to 128 letters, digits, `-`, `_`, `.` and `/`
@@ -34,10 +33,10 @@ pub(crate) struct Start {
     /// Workers that must publish before the round seals automatically: a number, or their names
     #[arg(long, value_name = "N|NAME,NAME..")]
     workers: ExpectedWorkers,
-    /// Maximum number of pairs of all workers together; it hides their actual number, and nodes reserve all memory at the start [default: the round grows, normally up to 1048576]
+    /// Maximum number of pairs of all workers together; it fixes the size of the table, which hides their actual number [default: normally 1048576, in a table that fits the pairs]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_pairs: Option<u64>,
-    /// Maximum length of a key; with short keys, nodes reserve less memory [default: normally 1024]
+    /// Maximum length of a key [default: normally 1024]
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(1..))]
     max_key_bytes: Option<u32>,
     /// Maximum length of a value; it fixes the length of rows [default: 1024, in rows that the nodes choose; with --max-pairs, 64]

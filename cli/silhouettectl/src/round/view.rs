@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use indicatif::BinaryBytes;
 use serde::Serialize;
 use silhouette_client::{EncodingStatus, Plaintext, Round, RoundOption as _, RoundSpec, ValueLength, Workers};
 
 use super::hashed_list::HashedListDocument;
 use crate::{
-    output::{Table, age, or_none},
+    output::{Table, age, or_none, size_cell},
     value_type::ValueType,
 };
 
@@ -201,7 +200,7 @@ impl From<&Round> for RoundRow {
 impl RoundRow {
     /// An empty table of rounds. It has the column `LIST` only if some rounds are parts.
     pub(super) fn table(wide: bool, has_parts: bool) -> Table {
-        let more = if wide { &["VALUES", "UID", "RESERVED"][..] } else { &[] };
+        let more = if wide { &["VALUES", "UID", "DISK"][..] } else { &[] };
         let more = has_parts.then_some("LIST").into_iter().chain(more.iter().copied());
         Table::new(["NAME", "PHASE", "WORKERS", "CAPACITY"], more, "AGE")
     }
@@ -214,8 +213,8 @@ impl RoundRow {
             format!("{}/{}", self.workers_published, self.workers_expected),
             or_none(self.capacity),
         ];
-        let reserved = BinaryBytes(self.reserved_bytes).to_string().replace(' ', "");
-        let more = if wide { vec![self.values.clone(), self.uid.clone(), reserved] } else { vec![] };
+        let disk = size_cell(self.reserved_bytes);
+        let more = if wide { vec![self.values.clone(), self.uid.clone(), disk] } else { vec![] };
         let list = has_parts.then(|| or_none(self.list.as_ref()));
         table.row(cells, list.into_iter().chain(more), age(self.age));
     }
@@ -288,9 +287,9 @@ r2         Open    3/8       <none>     3m20s
 ";
         assert_eq!(render(false), expected);
         let expected = "\
-NAME       PHASE   WORKERS   CAPACITY   VALUES   UID                                RESERVED   AGE
-levels/1   Ready   3/8       1024       <=64B    00112233445566778899aabbccddeeff   1.50MiB    3m20s
-r2         Open    3/8       <none>     <=64B    00112233445566778899aabbccddeeff   1.50MiB    3m20s
+NAME       PHASE   WORKERS   CAPACITY   VALUES   UID                                DISK      AGE
+levels/1   Ready   3/8       1024       <=64B    00112233445566778899aabbccddeeff   1.50MiB   3m20s
+r2         Open    3/8       <none>     <=64B    00112233445566778899aabbccddeeff   1.50MiB   3m20s
 ";
         assert_eq!(render(true), expected);
     }

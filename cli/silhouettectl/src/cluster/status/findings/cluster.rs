@@ -409,7 +409,8 @@ fn blocked(evidence: &Evidence<'_>) -> Option<Finding> {
     let (severity, matters) = if leader.blocks_all_rounds {
         (Severity::Error, "they have reached the limit on open rounds, so every new round is refused")
     } else {
-        (Severity::Warning, "they hold so much memory that another round of their size is refused")
+        // Only a leader of 0.10 reports this.
+        (Severity::Warning, "they leave no room for another round of their size")
     };
     Some(Finding {
         severity,

@@ -7,7 +7,7 @@ use super::{
     Evidence, Finding, Severity,
     access::is_revoked,
     cluster::{recovery, waiting},
-    node_name,
+    list, node_name,
 };
 use crate::cluster::{
     members::{ConfigurationDocument, MemberDocument},
@@ -31,6 +31,7 @@ fn of_node(evidence: &Evidence<'_>, node: &Node, answer: &Answer) -> Vec<Finding
     let repairable = answer.degradations.iter().filter(|damage| !answer.lost_rounds.contains(&damage.round_id));
     findings.extend(repairable.map(|degradation| damaged(node, answer, degradation)));
     findings.extend(damaged_storage(evidence, node, answer));
+    findings.extend(oversized(node, answer));
     findings.extend(nearly_full(node, answer));
     findings
 }
@@ -273,6 +274,21 @@ fn damaged(node: &Node, answer: &Answer, degradation: &Degradation) -> Finding {
         command: format!("silhouettectl round describe {}", degradation.round_id),
         needs_leader: true,
     }
+}
+
+fn oversized(node: &Node, answer: &Answer) -> Option<Finding> {
+    let first = answer.oversized_rounds.first()?;
+    Some(Finding {
+        severity: Severity::Error,
+        object: node_name(node, answer),
+        seen: format!("it has too little memory to encode or load these rounds: {}", list(&answer.oversized_rounds)),
+        matters: "it answers no queries in them, and a round becomes Ready only if a majority can encode it",
+        advice:
+            "restart it with more memory or a higher memory.budget_bytes, which loses nothing, or delete these rounds"
+                .to_owned(),
+        command: format!("silhouettectl round describe {first}"),
+        needs_leader: true,
+    })
 }
 
 fn nearly_full(node: &Node, answer: &Answer) -> Option<Finding> {

@@ -34,6 +34,11 @@ fn node(member: u64) -> Node {
         disk_bytes: 1 << 20,
         disk_free_bytes: Some(50 << 30),
         disk_total_bytes: Some(100 << 30),
+        stored_bytes: 5 << 20,
+        cache_bytes: 1 << 20,
+        cache_capacity_bytes: 1 << 29,
+        cache_misses: 7,
+        oversized_rounds: Vec::new(),
         rounds_held: 2,
         rounds_known: 3,
         rounds_at_risk: 0,
@@ -669,6 +674,15 @@ fn an_expiring_ca_is_rotated_and_an_expiring_certificate_is_created_again() {
         let finding = only(findings_of(&[node(1, vec![]), node(2, vec![link]), node(3, vec![])]));
         assert_eq!(finding.command, format!("silhouettectl certificates {command}"));
     }
+}
+
+#[test]
+fn a_node_that_lacks_the_memory_for_rounds_is_reported_with_their_names() {
+    let small = with(2, |answer| answer.oversized_rounds = vec!["large".to_owned(), "larger".to_owned()]);
+    let finding = only(findings_of(&[node(1), small, node(3)]));
+    assert_eq!((finding.severity, finding.object.as_str()), (Severity::Error, "member/2"));
+    assert_eq!(finding.seen, "it has too little memory to encode or load these rounds: large, larger");
+    assert_eq!(finding.command, "silhouettectl round describe large");
 }
 
 #[test]

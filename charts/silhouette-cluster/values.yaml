@@ -107,7 +107,7 @@ okvs: {}
 pir: {}
 
 rounds:
-  # -- Memory that each node offers to rounds, at most 80 % of `resources.memory`.
+  # -- Memory that each node may use to encode and cache rounds, at most 80 % of `resources.memory`.
   # @default -- 70 %
   maxBytes: ""
   # -- Limits that apply to the whole cluster, such as `{maxPairs: 100000}`. All but `encodingThreads` can be changed later.

@@ -35,7 +35,7 @@ spec:
       worker: w{completion}
       # This team's rounds, and its share of the cluster.
       rounds: [graphs/*]
-      memory: 2Gi
+      storage: 2Gi
       openRounds: 16
     # A token of this account can look up what the workers have published, for example from a laptop.
     - serviceAccount:

@@ -175,7 +175,7 @@ pub use tls::{
     validation = (
         "(has(self.rounds.limits) && has(self.rounds.limits.encodingThreads) ? self.rounds.limits.encodingThreads : 0) == \
          (has(oldSelf.rounds.limits) && has(oldSelf.rounds.limits.encodingThreads) ? oldSelf.rounds.limits.encodingThreads : 0)",
-        "rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it"
+        "rounds.limits.encodingThreads cannot be changed: the memory that rounds need depends on it"
     )
 )]
 pub struct SilhouetteClusterSpec {
@@ -287,11 +287,10 @@ pub struct PirSection {
 #[derive(JsonSchema, Serialize, Deserialize, Debug, Clone, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct RoundsSection {
-    /// Memory that each node may use for rounds, at most 80 % of `resources.memory`. Default: 70 %.
+    /// Memory that each node may use to encode and cache rounds, at most 80 % of `resources.memory`. Default: 70 %.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_bytes: Option<ByteQuantity>,
-    /// Limits that all members share. From cluster version 4 on, they can be changed for new rounds; a field that is
-    /// removed keeps its value.
+    /// Limits that all members share. A change applies to new rounds; a field that is removed keeps its value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<RoundLimits>,
 }
@@ -324,11 +323,11 @@ pub struct RoundLimits {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_048_576))]
     pub max_workers: Option<u32>,
-    /// Maximum number of rounds that are neither deleted nor expired. Default: 1024.
+    /// Maximum number of rounds that are neither deleted nor expired. Default: 16384.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_048_576))]
     pub max_rounds: Option<u32>,
-    /// Maximum number of rounds that accept pairs or are being encoded at the same time. Default: 64.
+    /// Maximum number of rounds that accept pairs or are being encoded at the same time. Default: 1024.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_048_576))]
     pub max_open_rounds: Option<u32>,

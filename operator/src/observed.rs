@@ -130,7 +130,8 @@ pub struct MemberSeen {
     /// Whether the leader has not heard from the member for long enough to replace it (30 s).
     pub silent: bool,
     /// Whether the member may be promoted: its log is close to the leader's, it holds every served round, and it offers
-    /// as much memory as rounds reserve. The leader does not judge itself, so this is always true for it.
+    /// enough memory for the lists in service and the largest round. The leader does not judge itself, so this is always
+    /// true for it.
     pub caught_up: bool,
     /// The memory that the member offers for rounds, in bytes; 0 until it has registered.
     pub memory_bytes: u64,

@@ -54,12 +54,13 @@ access:
     role: Worker
     worker: w{completion}
     rounds: [levels-*]
-    memory: 1Gi
+    storage: 1Gi
     openRounds: 2
   - serviceAccount:
       name: publisher
     role: Publisher
     series: [blocklist]
+    memory: 1Gi
 lists:
   - name: threats
     url: https://feeds.example/threats.csv?format=full&days=30

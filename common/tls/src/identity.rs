@@ -222,7 +222,8 @@ pub fn series_pattern(series: &str) -> Result<String, String> {
 pub struct Grant {
     #[serde(flatten)]
     pub rights: Rights,
-    /// The bytes of memory that all rounds which the rights cover may reserve together on each node.
+    /// The disk space that all rounds which the rights cover may take together on each node, in bytes. Users call it `storage`,
+    /// but tokens and the replicated state keep this name, which nodes of 0.10 read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<u64>,
     /// How many of those rounds may be Open or Sealed at a time.

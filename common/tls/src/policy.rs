@@ -99,16 +99,16 @@ struct Rule {
     /// Names of series, whose rounds the rule covers as well.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     series: Option<Vec<String>>,
-    /// The bytes that these rounds may reserve together.
-    #[serde(default, deserialize_with = "memory")]
-    memory: Option<u64>,
+    /// The disk space that these rounds may take together. The digest has it under the name that nodes of 0.10 know.
+    #[serde(default, rename(serialize = "memory"), alias = "memory", deserialize_with = "size")]
+    storage: Option<u64>,
     /// How many of these rounds may be open at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     open_rounds: Option<NonZeroU32>,
 }
 
 /// Reads a size, which is a number or a text with a unit.
-fn memory<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
+fn size<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
     let size = Value::deserialize(deserializer)?;
     silhouette_memory::parse_size(&size.as_str().map_or_else(|| size.to_string(), str::to_owned))
         .map(Some)
@@ -277,8 +277,8 @@ impl Rule {
             (Role::Node, _) => "a grant cannot make a caller a node; list its name under `nodes`",
             (Role::Worker, None) => "a grant of the role worker needs worker, its name",
             (Role::Publisher, _) if !has_only_series => "a grant of the role publisher needs `series`, not `rounds`",
-            _ if (self.memory.is_some() || self.open_rounds.is_some()) && self.patterns().is_none() => {
-                "a grant with memory or openRounds needs the rounds that share it"
+            _ if (self.storage.is_some() || self.open_rounds.is_some()) && self.patterns().is_none() => {
+                "a grant with storage or openRounds needs the rounds that share it"
             }
             _ => return Ok(()),
         };
@@ -299,7 +299,7 @@ impl Rule {
 
     fn grant(&self, worker: Option<String>) -> Grant {
         let rights = Rights { role: self.role, worker, rounds: self.patterns() };
-        Grant { rights, memory: self.memory, open_rounds: self.open_rounds }
+        Grant { rights, memory: self.storage, open_rounds: self.open_rounds }
     }
 }
 
@@ -350,8 +350,9 @@ mod tests {
             ("cluster: blue\nplaintxt: accepted", "plaintxt"),
             ("cluster: blue\nrevoked: []\nplaintext: yes", "plaintext"),
             ("cluster: blue\nrevoked: []\ngrants: [{role: reader}]", "serviceAccount, host and uri"),
-            ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, memory: 1Gi}]", "needs the rounds"),
-            ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, rounds: [a], memory: lots}]", "lots"),
+            ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, storage: 1Gi}]", "needs the rounds"),
+            ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, memory: 1, storage: 1}]", "duplicate"),
+            ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, rounds: [a], storage: lots}]", "lots"),
             ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, openRounds: 4}]", "needs the rounds"),
             ("cluster: blue\nrevoked: []\ngrants: [{role: reader, host: a, rounds: [a], openRounds: 0}]", "nonzero"),
             ("cluster: blue\nrevoked: []\nnodes: [a.example]", "{host: NAME} or {uri: URI}"),
@@ -385,6 +386,16 @@ mod tests {
             assert!(!rights("[blocklist]").cover_round(other), "{other}");
         }
         assert!(!rights("[]").cover_round("blocklist/7"));
+    }
+
+    #[test]
+    fn memory_is_another_name_for_storage() {
+        let [storage, memory] = ["storage", "memory"].map(|name| {
+            let grant = format!("{{anyone: true, role: reader, series: [a], {name}: 1Gi}}");
+            read(&format!("cluster: blue\nrevoked: []\ngrants: [{grant}]")).expect(name)
+        });
+        assert_eq!(storage.grants_of_anyone().next().expect("there is one").memory, Some(1 << 30));
+        assert_eq!(storage.digest(&Revocations::default()), memory.digest(&Revocations::default()));
     }
 
     #[test]

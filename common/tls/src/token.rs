@@ -123,7 +123,7 @@ pub struct VerifiedToken {
     pub valid_from: SystemTime,
     pub expires: SystemTime,
     pub subject: Subject,
-    /// The memory budget that was signed together with the rights.
+    /// The quota of disk space that was signed together with the rights.
     pub memory: Option<u64>,
     /// Likewise, the share of the open rounds.
     pub open_rounds: Option<NonZeroU32>,

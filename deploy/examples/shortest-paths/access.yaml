@@ -12,7 +12,7 @@
     role: Worker
     worker: w{completion}
     rounds: [paths/*]
-    memory: 512Mi
+    storage: 512Mi
     openRounds: 4
 # The first worker deletes old steps, which needs the role coordinator. A coordinator can also start rounds, so this rule needs
 # the same share: without it, the account would have no limit.
@@ -22,5 +22,5 @@
     serviceAccount: {name: shortest-paths}
     role: Coordinator
     rounds: [paths/*]
-    memory: 512Mi
+    storage: 512Mi
     openRounds: 4

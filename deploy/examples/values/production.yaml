@@ -13,7 +13,7 @@ scheduling:
 tls:
   mode: Managed
 access:
-  - {serviceAccount: {name: worker}, role: Worker, worker: "w{completion}", rounds: [graphs/*], memory: 2Gi, openRounds: 16}
+  - {serviceAccount: {name: worker}, role: Worker, worker: "w{completion}", rounds: [graphs/*], storage: 2Gi, openRounds: 16}
   - {serviceAccount: {name: reader}, role: Reader, rounds: [graphs/*]}
 networkPolicy:
   clients:

@@ -155,9 +155,11 @@ pub struct IssuerRef {
         "access: a rule has worker, the name to publish under, if its role is Worker and only then"
     ),
     validation = (
-        "!has(self.memory) || (has(self.rounds) && self.rounds.size() > 0) || (has(self.series) && self.series.size() > 0)",
-        "access: a rule with memory needs rounds, the patterns of the rounds that share it"
+        "!(has(self.storage) || has(self.memory)) || (has(self.rounds) && self.rounds.size() > 0) || \
+         (has(self.series) && self.series.size() > 0)",
+        "access: a rule with storage or memory needs rounds, the patterns of the rounds that share it"
     ),
+    validation = ("!(has(self.storage) && has(self.memory))", "access: memory is the former name of storage; set only storage"),
     validation = (
         "!has(self.openRounds) || (has(self.rounds) && self.rounds.size() > 0) || (has(self.series) && self.series.size() > 0)",
         "access: a rule with openRounds needs rounds or series"
@@ -190,8 +192,10 @@ pub struct AccessRule {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_048_576))]
     pub open_rounds: Option<u32>,
-    /// The memory that all rounds with these patterns may reserve together on each node, such as `1Gi`. Default: no limit
-    /// of their own.
+    /// The disk space that these rounds may take together on each node, such as `1Gi`. Default: no limit of their own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage: Option<ByteQuantity>,
+    /// The former name of `storage`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<ByteQuantity>,
 }

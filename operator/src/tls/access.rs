@@ -131,8 +131,9 @@ fn grant(rule: &AccessRule, namespace: &str) -> Result<Value, ResourcesError> {
     if !rule.series.is_empty() {
         grant["series"] = json!(rule.series);
     }
-    if let Some(memory) = &rule.memory {
-        grant["memory"] = memory.bytes()?.into();
+    if let Some(storage) = rule.storage.as_ref().or(rule.memory.as_ref()) {
+        // Nodes of 0.10 know only this name.
+        grant["memory"] = storage.bytes()?.into();
     }
     if let Some(count) = rule.open_rounds {
         grant["openRounds"] = count.into();

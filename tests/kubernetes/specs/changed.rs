@@ -8,7 +8,7 @@ use silhouette_tests::kubernetes::Namespace;
 use super::case::{self, expect_refused, keep, resources, smallest, with_spec};
 
 const SIZE: &str = "storage.size cannot be less than status.volumeSize: volumes never shrink";
-const LIMITS: &str = "rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it";
+const LIMITS: &str = "rounds.limits.encodingThreads cannot be changed: the memory that rounds need depends on it";
 
 /// Refused changes of a spec: description, change and message.
 fn refused() -> Vec<(&'static str, Value, &'static str)> {

@@ -73,6 +73,8 @@ fn of_tls_and_access() -> Vec<Refused> {
     let revoked = |entry: &str| json!({ "tls": { "mode": "Managed", "revoked": ["abcdef0123456789", entry] } });
     let template = |template: Value| json!({ "tls": { "mode": "CertManager", "issuerRef": { "name": "corp" }, "certificateTemplate": template } });
     let rule = json!({ "serviceAccount": { "name": "reader" }, "role": "Reader", "memory": "1Gi" });
+    let storage = json!({ "serviceAccount": { "name": "reader" }, "role": "Reader", "storage": "1Gi" });
+    let both = json!({ "serviceAccount": { "name": "a" }, "role": "Reader", "rounds": ["a"], "storage": "1Gi", "memory": "1Gi" });
     vec![
         Refused::new("a revoked name without a time", revoked("graphs/worker"), "spec.tls.revoked[1]", REVOKED),
         Refused::new("a revoked name with a day", revoked("graphs/worker@2026-01-31"), "spec.tls.revoked[1]", REVOKED),
@@ -81,7 +83,19 @@ fn of_tls_and_access() -> Vec<Refused> {
             "memory without rounds",
             json!({ "tls": { "mode": "Managed" }, "access": [rule] }),
             "spec.access[0]",
-            "a rule with memory needs rounds",
+            "a rule with storage or memory needs rounds",
+        ),
+        Refused::new(
+            "storage without rounds",
+            json!({ "tls": { "mode": "Managed" }, "access": [storage] }),
+            "spec.access[0]",
+            "a rule with storage or memory needs rounds",
+        ),
+        Refused::new(
+            "a quota under both names",
+            json!({ "tls": { "mode": "Managed" }, "access": [both] }),
+            "spec.access[0]",
+            "set only storage",
         ),
         Refused::new(
             "a template without cert-manager",

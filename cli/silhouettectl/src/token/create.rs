@@ -23,7 +23,7 @@ Examples:
   silhouettectl token create --role reader --for 7d > readers.token
   silhouettectl token create --role publisher --series blocklist > daily.token
   silhouettectl token create --role coordinator --rounds 'team-a/*' \\
-    --memory 2GiB --open-rounds 16 > team-a.token
+    --storage 2GiB --open-rounds 16 > team-a.token
   silhouettectl round list --cacert certs/ca.crt --token-file w3.token",
     after_help = "\
 Anyone who has the token has its rights until it expires, so write it to a file
@@ -44,9 +44,9 @@ pub(crate) struct Create {
     /// Series that the caller may use, and no other rounds
     #[arg(long, value_name = "NAME,..", value_delimiter = ',', value_parser = series_pattern, group = "scope")]
     series: Option<Vec<String>>,
-    /// Memory that all rounds of --rounds or --series may reserve together, such as 512MiB
-    #[arg(long, value_name = "SIZE", value_parser = silhouette_memory::parse_size, requires = "scope")]
-    memory: Option<u64>,
+    /// Disk space that all rounds of --rounds or --series may take together on each node, such as 512MiB
+    #[arg(long, alias = "memory", value_name = "SIZE", value_parser = silhouette_memory::parse_size, requires = "scope")]
+    storage: Option<u64>,
     /// How many of these rounds may be open at a time
     #[arg(long, value_name = "COUNT", requires = "scope")]
     open_rounds: Option<NonZeroU32>,
@@ -97,7 +97,7 @@ impl Create {
         };
         let grant = Grant {
             rights: Rights { role, worker: self.worker, rounds: self.rounds.or(self.series) },
-            memory: self.memory,
+            memory: self.storage,
             open_rounds: self.open_rounds,
         };
         let valid = Authority::valid_for(self.valid);

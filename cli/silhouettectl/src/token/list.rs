@@ -43,7 +43,7 @@ struct Row {
 
 impl View for Listing {
     fn table(&self, wide: bool) -> String {
-        let mut table = Table::new(["ID", "ROLE", "WORKER", "STATUS", "EXPIRES"], wide.then_some("MEMORY"), "ROUNDS");
+        let mut table = Table::new(["ID", "ROLE", "WORKER", "STATUS", "EXPIRES"], wide.then_some("STORAGE"), "ROUNDS");
         for Row { token: IssuedToken { id, grant, expires }, status } in &self.tokens {
             let rights = &grant.rights;
             let cells = [

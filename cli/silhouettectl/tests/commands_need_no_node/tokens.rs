@@ -87,19 +87,22 @@ fn a_deleted_key_is_replaced_in_rules_that_a_tool_has_reformatted() {
 }
 
 #[test]
-fn patterns_are_trimmed_and_share_a_memory_budget() {
+fn patterns_are_trimmed_and_share_a_quota() {
     let sandbox = Sandbox::new();
     sandbox.output("token init");
     // The sandbox splits arguments at blanks only.
-    let token = sandbox.verify(&sandbox.output("token create --worker w0 --rounds a-*,\tb-* --memory 1GiB"));
-    let Some(VerifiedToken { subject: Subject::Rights(rights), memory, .. }) = token else { panic!("{token:?}") };
-    assert!(rights.cover_round("b-1") && memory == Some(1 << 30), "{rights:?}");
+    for flag in ["--storage", "--memory"] {
+        let token =
+            sandbox.verify(&sandbox.output(&format!("token create --worker w0 --rounds a-*,\tb-* {flag} 1GiB")));
+        let Some(VerifiedToken { subject: Subject::Rights(rights), memory, .. }) = token else { panic!("{token:?}") };
+        assert!(rights.cover_round("b-1") && memory == Some(1 << 30), "{flag}: {rights:?}");
+    }
     for (flags, named) in [
         ("--rounds a-*,,b-*", "a pattern is empty"),
         ("--rounds=", "a pattern is empty"),
         ("--rounds a-*\tb-*", "separate patterns by commas"),
-        ("--memory 1GiB", "--rounds"),
-        ("--rounds a --memory much", "512MiB"),
+        ("--storage 1GiB", "--rounds"),
+        ("--rounds a --storage much", "512MiB"),
         ("--for 500000000000y", "at most"),
     ] {
         let error = sandbox.usage_error(&[], &format!("token create --worker w0 {flags}"));

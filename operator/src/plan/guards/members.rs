@@ -202,8 +202,8 @@ pub(super) fn the_other_voters_are_ready(situation: &Situation<'_>, action: &Act
     Some(Blocker::new(BlockerCode::VotersNotReady, message))
 }
 
-/// Rounds use their reserved memory only when they fill, so a pod with too little is Ready at first. If the rollout went on,
-/// all pods would later run out of memory together. A rollout that lowers no pod's memory is never held up.
+/// A round needs its memory only to be encoded or loaded, so a pod with too little is Ready at first. If the rollout went on,
+/// no pod could serve that round. A rollout that lowers no pod's memory is never held up.
 pub(super) fn updated_voters_have_enough_memory(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::Evict { ordinal, .. } = action else { return None };
     let voter = situation.led()?.voters().find(|voter| voter.ordinal == *ordinal)?;

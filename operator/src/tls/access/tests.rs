@@ -38,7 +38,7 @@ fn access(rules: &Value, revoked: &[&str], readers: &Readers<'_>) -> Access {
 #[test]
 fn accounts_have_the_rights_of_all_their_rules_and_no_others() {
     let rules = json!([
-        { "serviceAccount": { "name": "worker" }, "role": "Worker", "worker": "w{completion}", "rounds": ["levels-*"], "memory": "1Gi" },
+        { "serviceAccount": { "name": "worker" }, "role": "Worker", "worker": "w{completion}", "rounds": ["levels-*"], "storage": "1Gi" },
         { "serviceAccount": { "name": "worker" }, "role": "Reader", "rounds": ["base-*"] },
         { "serviceAccount": { "name": "reader", "namespace": "others" }, "role": "Reader" },
     ]);
@@ -60,6 +60,15 @@ fn accounts_have_the_rights_of_all_their_rules_and_no_others() {
     let worker = grants("graphs/worker").swap_remove(0);
     assert_eq!((worker.rights.worker.as_deref(), worker.memory), (Some("w3"), Some(1 << 30)));
     assert!(worker.rights.cover_round("levels-1") && !worker.rights.cover_round("others-1"));
+}
+
+#[test]
+fn a_quota_reaches_the_nodes_under_the_name_that_the_last_release_knows() {
+    for name in ["storage", "memory"] {
+        let rules = json!([{ "serviceAccount": { "name": "a" }, "role": "Reader", "rounds": ["a-*"], name: "1Gi" }]);
+        let access = access(&rules, &[], &readers(&node(), &NodesSeen::default()));
+        assert_eq!(access.grants.last().expect("the rule has a grant")["memory"], 1 << 30, "{name}");
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Faults, load and observations for the tests in tests/system and tests/released.
 
 pub mod alteration;
+pub mod caches;
 pub mod checkers;
 pub mod collector;
 pub mod damage;

@@ -2,24 +2,33 @@
 //! the disks of all nodes fill up, rounds can still be deleted.
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_client::{Client, Error, Mode, RoundSpec, RoundUid};
+use silhouette_client::{Client, Error, Mode, Phase, RoundSpec, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     isolation::{SmallDisk, isolated, reserve_of},
     node::Node,
-    rounds::{Pairs, check_answers, published_by, random_bytes},
+    rounds::{Pairs, check_answers, published_by, random_bytes, random_pairs},
     waiting::{TIME_LIMIT, eventually},
     wire::refused,
 };
 use silhouette_proto::v1;
+use silhouette_tests::system::{
+    caches::{TABLES, check_queries, table_spec, with_small_budget},
+    search::files,
+    states::States,
+};
 
 /// Small enough to fill quickly. An empty node takes 68 MiB for its reserve and its write-ahead log.
 const DISK_MEBIBYTES: u32 = 160;
 
 /// Three nodes with disks of their own.
 async fn cluster_with_small_disks() -> Result<(Cluster, Vec<SmallDisk>)> {
-    let mut cluster = Cluster::unstarted(3, Configuration::short_times())?;
+    nodes_with_small_disks(3, Configuration::short_times()).await
+}
+
+async fn nodes_with_small_disks(size: usize, configuration: Configuration) -> Result<(Cluster, Vec<SmallDisk>)> {
+    let mut cluster = Cluster::unstarted(size, configuration)?;
     let disks: Vec<_> =
         cluster.nodes().iter().map(|node| SmallDisk::mount(node.data(), DISK_MEBIBYTES)).collect::<Result<_>>()?;
     cluster.start_all().await?;
@@ -134,6 +143,76 @@ fn a_follower_with_a_full_disk_stops_serving_and_returns_when_there_is_room() ->
 #[test]
 fn a_leader_with_a_full_disk_stops_leading_and_returns_when_there_is_room() -> Result<()> {
     isolated(async || survives_a_full_disk(true).await)
+}
+
+#[test]
+fn with_memory_for_one_encoding_and_no_disk_for_it_all_rounds_finish_once_there_is_room() -> Result<()> {
+    /// Enough for the log, but not for a table.
+    const FREE_BYTES: u64 = 3 << 20;
+    isolated(async || {
+        let (cluster, disks) = nodes_with_small_disks(3, with_small_budget(Configuration::short_times())).await?;
+        let (client, mut rounds) = (cluster.client_builder().timeout(TIME_LIMIT).build()?, Vec::new());
+        for seed in 0..TABLES {
+            let pairs = random_pairs(&mut fastrand::Rng::with_seed(seed), 2);
+            let uid = client.start_and_publish(format!("r{seed}"), &table_spec(2), "w0", pairs.clone()).await?.round;
+            rounds.push((uid, pairs));
+        }
+        for (node, disk) in cluster.nodes().iter().zip(&disks) {
+            reserve_of(node).await?;
+            disk.fill_except(FREE_BYTES)?;
+        }
+        for (uid, _) in &rounds {
+            client.seal_round(*uid).await?;
+        }
+        for node in cluster.nodes() {
+            node.logs("could not store").await?;
+            ensure!(files(&node.data().join("encodings"))?.is_empty(), "{} has stored a table", node.name());
+        }
+        ensure!(client.list_rounds().await?.iter().all(|round| round.phase != Phase::Failed), "a round has failed");
+
+        disks.iter().try_for_each(SmallDisk::empty)?;
+        for (uid, _) in &rounds {
+            client.wait(*uid).timeout(TIME_LIMIT).await?;
+        }
+        cluster.settled().await?;
+        check_queries(&cluster, &rounds).await?;
+        States::new([11; 32]).are_equal(&cluster).await?;
+        cluster.passed();
+        Ok(())
+    })
+}
+
+#[test]
+fn tables_that_are_not_written_yet_count_towards_a_full_disk() -> Result<()> {
+    isolated(async || {
+        let (cluster, _disks) = nodes_with_small_disks(1, Configuration::short_times()).await?;
+        let (client, mut open) = (cluster.client()?, Vec::new());
+        // Its files take 12 MB, even with one pair.
+        let spec = RoundSpec::for_workers(1).max_pairs(200_000).keys_up_to(40).values_up_to(40);
+        let refusal = loop {
+            match client.start_round(format!("r{}", open.len()), &spec).await {
+                Ok(round) => open.push(round),
+                Err(error) => break error,
+            }
+            let charges: u64 = open.iter().map(|round| round.reserved_bytes).sum();
+            ensure!(charges >> 20 < DISK_MEBIBYTES.into(), "the node has promised {charges} bytes");
+        };
+        ensure!(refusal.reason() == "DISK_FULL" && open.len() > 1, "after {} rounds: {refusal}", open.len());
+
+        // All that was accepted fits the disk.
+        for round in &open {
+            client.publish(round.uid, "w0", [("key", "value")]).await?;
+        }
+        for round in &open {
+            client.wait(round.uid).timeout(TIME_LIMIT).await?;
+        }
+        cluster.settled().await?;
+        client.delete_round(open[0].uid).await?;
+        client.delete_round(open[1].uid).await?;
+        eventually("there is room again", async || Ok(client.start_round("after", &spec).await?)).await?;
+        cluster.passed();
+        Ok(())
+    })
 }
 
 /// Publishes rounds of two megabytes until one is refused; returns the others.

@@ -18,6 +18,7 @@ use silhouette_harness::{
 };
 use silhouette_proto::v1::CheckReason;
 use silhouette_tests::system::{
+    caches::{check_queries, publish_tables, with_small_budget},
     next_seed,
     recovery::{Contents, lose_other_disks, recover, until_without_leader},
 };
@@ -71,6 +72,22 @@ async fn all_rounds_are_served_after_two_disks_are_lost_and_the_old_disks_cannot
     cluster.node(returning).unready_for(CheckReason::GivenUp).await?;
     published(&cluster, "afterwards", &RoundSpec::for_workers(1), 1).await?;
     assert_eq!(cluster_id(&cluster, returning).await?, lost);
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cold_tables_and_one_that_has_just_become_ready_are_all_recovered() -> Result<()> {
+    let mut cluster = Cluster::of(3, with_small_budget(Configuration::short_times())).await?;
+    let survivor = cluster.leader().await?;
+    // The survivor dies while it may still be storing the last table, and destroying the pairs of the one before.
+    let tables = publish_tables(&cluster.client_of(survivor)?).await?;
+    cluster.kill_all();
+    cluster.node_mut(survivor).start().await?;
+    lose_other_disks(&mut cluster, survivor).await?;
+    recover(&cluster).await?;
+    cluster.settled().await?;
+    check_queries(&cluster, &tables).await?;
     cluster.passed();
     Ok(())
 }

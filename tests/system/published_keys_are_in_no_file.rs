@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
+use futures::future::join_all;
 use nix::sys::signal::Signal;
 use serde_json::json;
 use silhouette_client::{Mode, RoundSpec};
@@ -27,7 +28,11 @@ use silhouette_harness::{
 };
 use silhouette_pir::okvs::Encoding;
 use silhouette_proto::v1;
-use silhouette_tests::system::search::{Needles, files, read_unless_blank};
+use silhouette_tests::system::{
+    caches::{publish_tables, with_small_budget},
+    search::{Needles, files, read_unless_blank},
+    states::States,
+};
 
 use crate::released_data_opens_whole::{Opened, UNPACKER, text_pairs};
 
@@ -172,6 +177,50 @@ async fn a_member_that_was_down_destroys_its_key_when_it_returns() -> Result<()>
     assert!(found.is_empty(), "round keys are still in {found:?}");
     // It was away while the pairs were readable; it has the encoding by digest.
     check_answers(&cluster.client_of(down)?, uid, &pairs, Mode::Pir).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cold_tables_and_late_publications_leave_nothing_after_a_snapshot_or_a_crash() -> Result<()> {
+    let mut cluster = Cluster::of(3, with_small_budget(Configuration::short_times())).await?;
+    let client = cluster.client()?;
+    let tables = publish_tables(&client).await?;
+    let open = client.start_and_publish("open", &RoundSpec::for_workers(100), CANARY, [("key", "1")]).await?.round;
+    cluster.settled().await?;
+    let (leader, down) = (cluster.leader().await?, cluster.follower().await?);
+    cluster.node_mut(down).kill()?;
+
+    // Some of these publications come before the deletion, and the others after it.
+    let publish = async |worker: u32| {
+        for turn in 0..10 {
+            let name = format!("w{worker}-{turn}");
+            if let Err(error) = client.publish(open, name.clone(), [(name, "1")]).await {
+                ensure!(matches!(error.reason(), "ROUND_NOT_FOUND" | "ROUND_GONE"), "{error}");
+            }
+        }
+        Ok(())
+    };
+    let (published, deleted) = tokio::join!(join_all((0..8).map(publish)), client.delete_round(open));
+    published.into_iter().collect::<Result<()>>()?;
+    deleted?;
+    // This compacts the log, so the member that is down will need a snapshot.
+    eventually("the leader has destroyed the key", async || {
+        ensure!(!has_key(cluster.node(leader).data(), open)?, "it is still there");
+        Ok(())
+    })
+    .await?;
+    // The nodes erase in the background, and are killed before they have finished.
+    for (uid, _) in tables {
+        client.delete_round(uid).await?;
+    }
+    cluster.restart_all().await?;
+    cluster.all_ready().await?;
+    for node in cluster.nodes() {
+        eventually("nothing is left of deleted rounds", async || has_no_keys_or_encodings(node)).await?;
+    }
+    ensure!(cluster.node(down).metric("silhouette_raft_snapshots_installed_total").await? > 0.0, "it needed none");
+    States::new([12; 32]).are_equal(&cluster).await?;
     cluster.passed();
     Ok(())
 }

@@ -62,6 +62,14 @@ impl SmallDisk {
         Ok(())
     }
 
+    /// Fills the disk, except for this many bytes.
+    pub fn fill_except(&self, bytes: u64) -> Result<()> {
+        let spared = self.folder.join("spared");
+        std::fs::write(&spared, vec![0; bytes as usize]).context("the disk is too full already")?;
+        self.fill()?;
+        std::fs::remove_file(spared).context("cannot make room on a disk")
+    }
+
     /// Fills the disk of a node and takes its reserve away, so that it cannot make room and restart.
     pub async fn fill_without_reserve(&self, node: &mut Node) -> Result<()> {
         let reserve = reserve_of(node).await?;

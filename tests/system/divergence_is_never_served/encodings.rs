@@ -9,11 +9,19 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use silhouette_client::{Mode, RoundUid};
 use silhouette_harness::{
-    cluster::Cluster, configuration::Configuration, node::Node, rounds::check_answers, waiting::eventually,
+    cluster::Cluster,
+    configuration::Configuration,
+    node::Node,
+    rounds::{check_answers, live_members},
+    waiting::eventually,
     wire::refused,
 };
 use silhouette_proto::v1;
-use silhouette_tests::system::{checkers::Checkers, damage::flip_byte};
+use silhouette_tests::system::{
+    caches::{check_queries, publish_tables, with_small_budget},
+    checkers::Checkers,
+    damage::flip_byte,
+};
 
 use super::shredded_round;
 
@@ -188,4 +196,38 @@ async fn files_that_are_damaged_while_a_node_runs_are_written_again_and_it_keeps
     ensure!(checkers.end().await? > 0, "no lookup was answered");
     cluster.passed();
     Ok(())
+}
+
+/// Damages the encodings of more rounds than a running node has cached, once their pairs are destroyed.
+async fn damaged_while_cold(configuration: Configuration, is_queried: bool) -> Result<()> {
+    let cluster = Cluster::of(3, with_small_budget(configuration)).await?;
+    let (tables, node) = (publish_tables(&cluster.client()?).await?, cluster.node(1));
+    cluster.settled().await?;
+    let mut damaged = Vec::new();
+    for (uid, _) in &tables {
+        node.wire()?.destroyed_by(&uid.to_string(), &live_members(&cluster).await?).await?;
+        let [encoding, _] = files_of(node, *uid).await?;
+        damaged.push((flip_byte(&encoding)?, encoding));
+    }
+    if is_queried {
+        // The second pass loads the tables that were cached during the first.
+        check_queries(&cluster, &[&tables[..], &tables].concat()).await?;
+    }
+    for (before, file) in &damaged {
+        is_repaired(file, before).await?;
+    }
+    has_repaired(node, "encoding_file", tables.len() as f64).await?;
+    check_queries(&cluster, &tables).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_cold_file_is_fetched_again_when_a_query_loads_it() -> Result<()> {
+    damaged_while_cold(Configuration::short_times(), true).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_cold_file_is_fetched_again_although_nobody_reads_it() -> Result<()> {
+    damaged_while_cold(frequent_rehashing(), false).await
 }

@@ -6,7 +6,9 @@
 use anyhow::{Result, bail};
 use silhouette_harness::{cluster::Cluster, configuration::Configuration, needs, needs::Need};
 use silhouette_tests::system::{
+    caches::{SMALL_BUDGET_BYTES, keep_evicting},
     histories::{Episode, History},
+    load::Load,
     seeds,
     states::States,
 };
@@ -23,10 +25,14 @@ async fn a_history_of_calls_is_linearizable() -> Result<()> {
 async fn run(seed: u64) -> Result<()> {
     let size = if seed.is_multiple_of(5) { 5 } else { 3 };
     let episodes = Episode::draw(EPISODES, seed);
-    // The model knows no lack of memory, so every round must have room to grow. None uses what it reserves.
-    let configuration = Configuration::quick_elections().number("memory.budget_bytes", 64 << 30);
+    // Every other schedule evicts tables and indexes. The model knows no lack of memory, so those have no large rounds.
+    let evicts = seed.is_multiple_of(2);
+    let budget_bytes = if evicts { SMALL_BUDGET_BYTES } else { 1 << 30 };
+    let configuration = Configuration::quick_elections().number("memory.budget_bytes", budget_bytes);
     let mut cluster = Cluster::with_links_and_syncs(size, configuration).await?;
-    let history = History::record(&mut cluster, &episodes, seed).await?;
+    let evictions = if evicts { keep_evicting(&cluster).await? } else { Load::default() };
+    let history = History::record(&mut cluster, &episodes, seed, !evicts).await?;
+    evictions.end().await?;
     let answers = history.events.len();
     if let Some(violation) = spawn_blocking(move || history.violation()).await? {
         bail!("after {episodes:?}, {violation}");

@@ -41,10 +41,15 @@ pub struct History {
 
 impl History {
     /// Runs these episodes one after another on a cluster [with links and syncs](Cluster::with_links_and_syncs).
-    /// Fails if one has no effect, or if the cluster makes no progress afterwards.
-    pub async fn record(cluster: &mut Cluster, episodes: &[Episode], seed: u64) -> Result<Self> {
+    /// Fails if one has no effect, or if the cluster makes no progress afterwards. Large rounds need a memory budget of 64 MiB.
+    pub async fn record(
+        cluster: &mut Cluster,
+        episodes: &[Episode],
+        seed: u64,
+        has_large_rounds: bool,
+    ) -> Result<Self> {
         let mut random = fastrand::Rng::with_seed(seed);
-        let mut clients = Clients::begin(cluster, random.fork())?;
+        let mut clients = Clients::begin(cluster, random.fork(), has_large_rounds)?;
         for episode in episodes {
             episode.run(cluster, &clients, &mut random).await.with_context(|| format!("in the episode {episode:?}"))?;
         }

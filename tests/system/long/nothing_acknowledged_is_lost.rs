@@ -3,6 +3,8 @@
 //! A schedule is a few waves. In each, sixteen workers publish to two rounds at once, and one fault happens at a moment
 //! of the rounds' lives; then everything is compared with what was acknowledged. At most one member is down, wiped or
 //! catching up at a time, unless all restart. A seed repeats a schedule, but not its exact timing.
+//!
+//! With odd seeds, the nodes have memory for about one encoding, and other clients keep evicting their tables and key indexes.
 
 mod moment;
 mod readers;
@@ -21,7 +23,9 @@ use silhouette_harness::{
     rounds::{check_answers, random_pairs},
 };
 use silhouette_tests::system::{
+    caches::{keep_evicting, with_small_budget},
     faults::{Fault, Kind, Target},
+    load::Load,
     seeds,
     states::States,
 };
@@ -38,21 +42,21 @@ const SPECIAL_SEEDS: u64 = 1;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_pairs_survive_any_fault_at_any_stage() -> Result<()> {
-    run_schedules(SEEDS, &Kind::ORDINARY, async || Cluster::of(3, Configuration::quick_elections()).await).await
+    run_schedules(SEEDS, &Kind::ORDINARY, async |configuration| Cluster::of(3, configuration).await).await
 }
 
 #[test]
 fn acknowledged_pairs_survive_power_cuts() -> Result<()> {
     needs!(Need::LoopDevices);
-    let cluster = async || Cluster::on_loop_disks(3, Configuration::quick_elections()).await;
+    let cluster = async |configuration| Cluster::on_loop_disks(3, configuration).await;
     isolated(async move || run_schedules(SPECIAL_SEEDS, &Kind::POWER_CUTS, cluster).await)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_pairs_survive_slow_links_and_hanging_disks() -> Result<()> {
     needs!(Need::Linux, Need::Program("cc"));
-    let cluster = async || {
-        let cluster = Cluster::with_links_and_syncs(3, Configuration::quick_elections()).await?;
+    let cluster = async |configuration| {
+        let cluster = Cluster::with_links_and_syncs(3, configuration).await?;
         cluster.links()?.delay_all(Duration::from_millis(15));
         Ok(cluster)
     };
@@ -76,16 +80,26 @@ fn every_kind_of_fault_deposes_a_leader_in_the_default_schedules() {
     }
 }
 
-async fn run_schedules(few: u64, kinds: &[Kind], cluster: impl AsyncFn() -> Result<Cluster>) -> Result<()> {
+async fn run_schedules(
+    few: u64,
+    kinds: &[Kind],
+    cluster: impl AsyncFn(Configuration) -> Result<Cluster>,
+) -> Result<()> {
     for seed in seeds(few)? {
         let begun = Instant::now();
         eprintln!("schedule {seed}");
-        run(seed, kinds, cluster().await?).await.with_context(|| {
+        let configuration = Configuration::quick_elections();
+        let configuration = if evicts(seed) { with_small_budget(configuration) } else { configuration };
+        run(seed, kinds, cluster(configuration).await?).await.with_context(|| {
             format!("schedule {seed} failed; repeat it: SILHOUETTE_SEED={seed} make system TESTS=acknowledged_pairs")
         })?;
         eprintln!("schedule {seed} passed in {:.1} s", begun.elapsed().as_secs_f64());
     }
     Ok(())
+}
+
+const fn evicts(seed: u64) -> bool {
+    seed % 2 == 1
 }
 
 async fn run(seed: u64, kinds: &[Kind], mut cluster: Cluster) -> Result<()> {
@@ -99,17 +113,20 @@ async fn run(seed: u64, kinds: &[Kind], mut cluster: Cluster) -> Result<()> {
     let (early, late) = standing_pairs.split_at(50);
     client.publish(standing, "early", early.to_vec()).await.context("the standing round's first worker")?;
 
+    let evictions = if evicts(seed) { keep_evicting(&cluster).await? } else { Load::default() };
     let mut ready: Vec<Published> = Vec::new();
     for number in 0..WAVES {
         let (fault, moment) = planned(seed, number, kinds, &mut random);
         eprintln!("  wave {number}: {fault}, {moment}");
         let readers = Readers::begin(&cluster, &ready, random.fork())?;
-        let wave = Wave::begin(&client, number, &mut random).await?;
+        let wave = Wave::begin(&client, number, number == LARGE_WAVE && !evicts(seed), &mut random).await?;
         moment.wait_until_reached(&wave).await?;
         fault.inject(&mut cluster).await.with_context(|| format!("{fault}, {moment}"))?;
         states.sample(&cluster).await?;
         let published = wave.finish().await?;
         let lookups = readers.end().await?;
+        // States can be compared only at the same index.
+        let _paused = evictions.pause().await;
         states.are_equal(&cluster).await?;
         for round in &published {
             round.check(&cluster).await?;
@@ -118,6 +135,7 @@ async fn run(seed: u64, kinds: &[Kind], mut cluster: Cluster) -> Result<()> {
         ready.extend(published);
     }
 
+    evictions.end().await?;
     client.publish(standing, "late", late.to_vec()).await.context("the standing round's last worker")?;
     client.wait(standing).await?;
     cluster.settled().await?;
@@ -136,6 +154,9 @@ async fn run(seed: u64, kinds: &[Kind], mut cluster: Cluster) -> Result<()> {
 
 /// Waves of a schedule. Six schedules meet all sixteen pairs of ordinary fault and stage.
 pub(crate) const WAVES: u64 = 3;
+
+/// The wave with a large round, in the schedules whose nodes have the memory for it.
+const LARGE_WAVE: u64 = 1;
 
 /// Followers campaign after one to two timeouts, so faults end before, during and after elections.
 const LONGEST_FAULT: Duration = QUICK_ELECTION_TIMEOUT.saturating_mul(4);

@@ -76,7 +76,7 @@ pub(super) struct Target {
     pub(super) wire: Wire,
     pub(super) id: String,
     pub(super) uid: String,
-    /// Whether the first worker publishes so many further pairs that a round without flags grows.
+    /// Whether the first worker publishes so many further pairs that the charge of a round without flags doubles.
     pub(super) is_large: bool,
 }
 

@@ -47,6 +47,7 @@ pub(super) struct Clients {
 struct Shared {
     nodes: Vec<(String, Wire)>,
     begun: Instant,
+    has_large_rounds: bool,
     random: Mutex<fastrand::Rng>,
     /// The uid of each round, once an answer has shown it.
     uids: Mutex<Vec<Option<String>>>,
@@ -55,11 +56,12 @@ struct Shared {
 }
 
 impl Clients {
-    pub(super) fn begin(cluster: &Cluster, random: fastrand::Rng) -> Result<Self> {
+    pub(super) fn begin(cluster: &Cluster, random: fastrand::Rng, has_large_rounds: bool) -> Result<Self> {
         let node = |index| Ok((cluster.endpoints().remove(index), cluster.node(index).wire()?));
         let shared = Arc::new(Shared {
             nodes: (0..cluster.nodes().len()).map(node).collect::<Result<_>>()?,
             begun: Instant::now(),
+            has_large_rounds,
             random: Mutex::new(random),
             uids: Mutex::new(vec![None]),
             calls: Mutex::default(),
@@ -121,12 +123,12 @@ fn usual_spec(round: usize) -> Spec {
     Spec { max_pairs: (round % 4 < 2).then_some(2), plain: round % 2 == 1 }
 }
 
-/// Whether a round without a bound outgrows its start. Few do, since their publications and encodings are slow.
-fn is_large(round: usize) -> bool {
-    round % 8 == 2
-}
-
 impl Shared {
+    /// Whether a round without a bound outgrows its first charge. Few do, since their publications and encodings are slow.
+    fn is_large(&self, round: usize) -> bool {
+        self.has_large_rounds && round % 8 == 2
+    }
+
     async fn call_at_random(self: Arc<Self>) {
         let requests: Vec<_> = WEIGHTS.into_iter().flat_map(|(request, weight)| vec![request; weight]).collect();
         let mut random = self.random.lock().fork();
@@ -151,7 +153,7 @@ impl Shared {
         let (shared, mut spec) = (Arc::clone(self), usual_spec(round));
         // One start in five differs, in one option or the other.
         match self.random.lock().u8(..10) {
-            0 => spec.max_pairs = Some(if is_large(round) { 20_000 } else { 3 }),
+            0 => spec.max_pairs = Some(if self.is_large(round) { 20_000 } else { 3 }),
             1 => spec.plain = !spec.plain,
             _ => {}
         }
@@ -169,7 +171,7 @@ impl Shared {
             wire,
             id: format!("round-{round}"),
             uid: uid.unwrap_or_default(),
-            is_large: is_large(round),
+            is_large: self.is_large(round),
         };
         let begun = self.begun.elapsed();
         let operations = Box::pin(call.make(target)).await;

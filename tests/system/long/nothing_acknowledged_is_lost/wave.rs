@@ -18,9 +18,8 @@ use tokio::task::JoinHandle;
 const ROUNDS: usize = 2;
 const WORKERS: u32 = 16;
 const PAIRS_PER_WORKER: usize = 40;
-/// In this wave of each schedule, the round without flags outgrows its start after two thirds of its pairs.
-const GROWING_WAVE: u64 = 1;
-const GROWING_PAIRS_PER_WORKER: usize = 3 * SMALL_ROUND_PAIRS / 2 / WORKERS as usize;
+/// In a large wave, the charge of the round without flags doubles after two thirds of its pairs.
+const LARGE_PAIRS_PER_WORKER: usize = 3 * SMALL_ROUND_PAIRS / 2 / WORKERS as usize;
 /// Room for more pairs than there are: encoding takes longer, and more faults fall into it.
 const MAX_PAIRS: u64 = 4_000;
 /// Pairs of each round that are also looked up by private queries.
@@ -75,15 +74,20 @@ pub(crate) struct Wave {
 
 impl Wave {
     /// Starts the rounds and the workers.
-    pub(crate) async fn begin(client: &Client, number: u64, random: &mut fastrand::Rng) -> Result<Self> {
+    pub(crate) async fn begin(
+        client: &Client,
+        number: u64,
+        is_large: bool,
+        random: &mut fastrand::Rng,
+    ) -> Result<Self> {
         let publications = ROUNDS * WORKERS as usize;
         let progress =
             Progress { publications: (0..publications).map(|_| Default::default()).collect(), ..Default::default() };
         let mut wave = Self { progress: Arc::new(progress), rounds: Vec::new(), tasks: Vec::new() };
         for round in 0..ROUNDS {
-            let (spec, pairs_per_worker) = match (round, number) {
+            let (spec, pairs_per_worker) = match (round, is_large) {
                 (0, _) => (RoundSpec::for_workers(WORKERS).max_pairs(MAX_PAIRS), PAIRS_PER_WORKER),
-                (_, GROWING_WAVE) => (RoundSpec::for_workers(WORKERS), GROWING_PAIRS_PER_WORKER),
+                (_, true) => (RoundSpec::for_workers(WORKERS), LARGE_PAIRS_PER_WORKER),
                 _ => (RoundSpec::for_workers(WORKERS), PAIRS_PER_WORKER),
             };
             let uid = client.start_round(&format!("wave-{number}/{round}"), &spec).await?.uid;

@@ -7,6 +7,7 @@ mod access;
 mod busy_cluster;
 mod command_load;
 mod graph_workers;
+mod growing_rounds;
 mod grpc_clients;
 mod mixed_versions;
 mod series;

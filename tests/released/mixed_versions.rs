@@ -94,7 +94,7 @@ async fn what_released_nodes_stored_opens_whole() -> Result<()> {
 }
 
 /// Stops a node in good order, and starts it with the program of this version.
-async fn restart_as(cluster: &mut Cluster, index: usize, version: Version) -> Result<()> {
+pub(crate) async fn restart_as(cluster: &mut Cluster, index: usize, version: Version) -> Result<()> {
     let node = cluster.node_mut(index);
     let status = node.stop().await?;
     ensure!(status.success(), "{} ended with {status}", node.name());

@@ -44,14 +44,14 @@ def publish_alone(client: Client, id: str, pairs: Pairs, value_type: type[Value]
     return client.wait(round)
 
 
-def test_a_round_that_does_not_fit_is_told_which_argument_helps(tmp_path: Path) -> None:
+def test_a_small_node_refuses_a_bound_that_it_cannot_keep_and_takes_a_round_without_one(tmp_path: Path) -> None:
     configuration = tmp_path / "node.yaml"
     configuration.write_text(f"memory: {{budget_bytes: {64 << 20}}}")
     with running_node(tmp_path, "--dev", "--config", str(configuration)) as address, connect(address) as client:
-        with pytest.raises(RefusedError, match="max_pairs= in Python") as refused:
-            client.start_round("small", RoundSpec(workers=1))
+        with pytest.raises(RefusedError) as refused:
+            client.start_round("small", RoundSpec(workers=1, max_pairs=1_000_000))
         assert refused.value.reason == "MEMORY_BUDGET_EXCEEDED"
-        assert 0 < client.start_round("small", RoundSpec(workers=1, max_pairs=1000)).reserved_bytes < 64 << 20
+        assert 0 < client.start_round("small", RoundSpec(workers=1)).reserved_bytes < 64 << 20
 
 
 def test_a_round_is_described_as_it_goes_on(client: Client) -> None:

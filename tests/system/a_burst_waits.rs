@@ -1,4 +1,4 @@
-//! A start that meets a limit waits in line while other rounds are finishing, and is refused at once if they were abandoned.
+//! A start that meets a limit is repeated while other rounds are finishing, and is refused at once if they were abandoned.
 
 use std::time::Duration;
 
@@ -9,11 +9,10 @@ use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
-    rounds::whole_reservation,
+    rounds::large_spec,
     waiting::{TIME_LIMIT, eventually},
     wire,
 };
-use silhouette_proto::v1;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tonic_types::StatusExt as _;
 
@@ -41,6 +40,17 @@ async fn burst(client: impl Fn() -> ClientBuilder, rounds: u32, spec: &RoundSpec
     Ok(())
 }
 
+/// Checks that a burst of this many rounds has met its limit, and has not flooded the leader with retries.
+async fn has_refused_few_calls(cluster: &Cluster, rounds: u32) -> Result<()> {
+    /// Pauses that grow reach this only after many seconds. 0.10 refused each worker of a large burst more than 30 times.
+    const MAX_REFUSALS_PER_WORKER: u32 = 15;
+    let (leader, labels) = (cluster.node(cluster.leader().await?), [r#"grpc_code="ResourceExhausted""#]);
+    let refusals = leader.metric_with("grpc_server_handled_total", &labels).await? as u32;
+    eprintln!("{rounds} rounds met {refusals} refusals");
+    ensure!((1..=rounds * WORKERS * MAX_REFUSALS_PER_WORKER).contains(&refusals), "there were {refusals} refusals");
+    Ok(())
+}
+
 /// The refusal of a start, after which the client has no time to try again.
 async fn refusal_of(cluster: &Cluster, spec: &RoundSpec) -> Result<Refusal> {
     let client = cluster.client_builder().timeout(Duration::from_secs(1)).build()?;
@@ -52,9 +62,10 @@ async fn refusal_of(cluster: &Cluster, spec: &RoundSpec) -> Result<Refusal> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_burst_passes_through_a_few_places() -> Result<()> {
-    let cluster = Cluster::of(3, with_places(3)).await?;
-    burst(|| cluster.client_builder().timeout(TIME_LIMIT), 12, &small()).await?;
+async fn a_burst_passes_through_a_few_places_with_few_refusals() -> Result<()> {
+    let cluster = Cluster::of(3, with_places(8)).await?;
+    burst(|| cluster.client_builder().timeout(TIME_LIMIT), 60, &small()).await?;
+    has_refused_few_calls(&cluster, 60).await?;
     cluster.passed();
     Ok(())
 }
@@ -69,38 +80,8 @@ async fn a_burst_of_150_rounds_without_flags_passes_through_the_memory_of_a_defa
 
     // A round that can never fit does not wait, although another one is under way.
     cluster.client()?.start_and_publish("moving", &small(), "w0", [("key", "1")]).await?;
-    let refusal = refusal_of(&cluster, &RoundSpec::for_workers(1).values_up_to(1_000)).await?;
+    let refusal = refusal_of(&cluster, &large_spec(1).values_up_to(1_000)).await?;
     assert_eq!((refusal.reason(), refusal.retry_after()), ("MEMORY_BUDGET_EXCEEDED", None));
-    cluster.passed();
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_stream_of_small_rounds_does_not_starve_a_large_one() -> Result<()> {
-    const BUDGET_BYTES: u64 = 700 << 20;
-    let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", BUDGET_BYTES)).await?;
-    let (client, wire) = (cluster.client()?, cluster.node(0).wire()?);
-    let small = v1::RoundSpec { max_pairs: Some(100_000), ..wire::spec(1) };
-    let first = wire.start("small-0", small.clone()).await?;
-    // A small round ends only once its successor has started or was refused, so only the line can ever make room.
-    let stream = async {
-        let mut open = Some(first.clone());
-        for number in 1..1_000 {
-            let next = wire.start(&format!("small-{number}"), small.clone()).await.ok();
-            if let Some(round) = std::mem::replace(&mut open, next) {
-                client.delete_round(round.round_uid.parse()?).await?;
-            }
-        }
-        anyhow::Ok(())
-    };
-    let spec = whole_reservation(1);
-    let large = tokio::select! {
-        started = tokio::time::timeout(TIME_LIMIT, client.start_round("large", &spec)) => {
-            started.context("the large round still waits")??
-        }
-        ended = stream => bail!("the small rounds have ended first: {ended:?}"),
-    };
-    ensure!(2 * first.reserved_bytes <= BUDGET_BYTES && first.reserved_bytes + large.reserved_bytes > BUDGET_BYTES);
     cluster.passed();
     Ok(())
 }
@@ -134,11 +115,12 @@ async fn more_waiting_workers_than_a_node_takes_calls_do_not_shut_out_the_public
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_burst_passes_through_a_teams_share() -> Result<()> {
+async fn a_burst_passes_through_a_teams_share_with_few_refusals() -> Result<()> {
     let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
-    let arguments = ["--worker", "w{any}", "--rounds", "team/*", "--open-rounds", "2"];
+    let arguments = ["--worker", "w{any}", "--rounds", "team/*", "--open-rounds", "4"];
     let token = certificates.token(&cluster.control(), "team", &arguments).await?;
-    burst(|| certificates.client(cluster.endpoints()).token_file(&token).timeout(TIME_LIMIT), 12, &small()).await?;
+    burst(|| certificates.client(cluster.endpoints()).token_file(&token).timeout(TIME_LIMIT), 24, &small()).await?;
+    has_refused_few_calls(&cluster, 24).await?;
     cluster.passed();
     Ok(())
 }

@@ -1,11 +1,13 @@
-//! A publisher that is killed, overtaken or short of memory leaves the list in service alone.
+//! A publisher that is killed, overtaken or short of quota leaves the list in service alone.
 
 use std::fs;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::FutureExt as _;
-use silhouette_client::{Client, Error, Mode, PublishStep, Reason, RoundSpec, Series, lists::SigningKey};
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Control};
+use silhouette_client::{Client, Error, Mode, PublishStep, Reason, Series, lists::SigningKey};
+use silhouette_harness::{
+    certificates::Certificates, cluster::Cluster, configuration::Configuration, control::Control,
+};
 use silhouette_tests::system::relay::{Interference, Relay};
 use tokio::{runtime::Handle, sync::oneshot, task::block_in_place};
 
@@ -101,35 +103,35 @@ async fn a_publisher_that_is_overtaken_fails_and_changes_nothing() -> Result<()>
     Ok(())
 }
 
-/// Starts rounds of halving sizes, until the nodes have no memory for another.
-pub(crate) async fn take_all_memory(client: &Client) -> Result<()> {
-    for (number, bits) in (0..).zip((10..=20).rev().flat_map(|bits| [bits; 2])) {
-        let spec = RoundSpec::for_workers(1).max_pairs(1 << bits).keys_up_to(8);
-        if let Err(refusal) = client.start_round(format!("filler-{number}"), &spec).await {
-            ensure!(refusal.known_reason() == Some(Reason::MemoryBudgetExceeded), "{refusal}");
-        }
-    }
-    Ok(())
+/// A client that may publish lists to a series, whose rounds may take this many bytes together.
+pub(crate) async fn publisher_with_quota(
+    cluster: &Cluster,
+    certificates: &Certificates,
+    series: &str,
+    bytes: u64,
+) -> Result<Client> {
+    let arguments = ["--role", "publisher", "--series", series, "--storage", &bytes.to_string()];
+    let token = certificates.token(&cluster.control(), "publisher", &arguments).await?;
+    Ok(certificates.client(cluster.endpoints()).token_file(token).build()?)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_memory_for_a_third_list_the_spare_one_goes_but_never_the_one_in_service() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", 256 << 20)).await?;
-    let client = cluster.client()?;
+async fn without_quota_for_a_third_list_the_spare_one_goes_but_never_the_one_in_service() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
+    let unlimited = cluster.client()?.series("blocklist");
+    unlimited.publish_hashed(domains(&"long value ".repeat(20))?).await?;
+    unlimited.publish_hashed(domains("second")?).await?;
+    let quota = unlimited.rounds().await?.iter().map(|round| round.reserved_bytes).sum();
+    let client = publisher_with_quota(&cluster, &certificates, "blocklist", quota).await?;
     let series = client.series("blocklist");
-    let large = || domains(&"long value ".repeat(150));
-    series.publish_hashed(large()?).await?;
-    // Depending on its salt, the padding of this list may get a warning.
-    client.take_warnings();
-    series.publish_hashed(domains("second")?).await?;
-    take_all_memory(&client).await?;
 
     let published = series.publish_hashed(domains("third")?).await?;
     ensure!(published.deleted == ["blocklist/1"], "{published:?}");
-    ensure!(client.take_warnings() == ["the nodes lack the memory for a third list, so blocklist/1 was deleted first"]);
-    let refusal = series.publish_hashed(large()?).await.err().context("it fits")?;
+    let warnings = client.take_warnings();
+    ensure!(matches!(&warnings[..], [warning] if warning.ends_with("blocklist/1 was deleted first")), "{warnings:?}");
+    let refusal = series.publish_hashed(domains(&"long value ".repeat(150))?).await.err().context("it fits")?;
     ensure!(refusal.known_reason() == Some(Reason::MemoryBudgetExceeded), "{refusal}");
-    ensure!(served(&series).await? == "third");
+    ensure!(served(&unlimited).await? == "third");
     ensure!(series.rollback().await?.restored.id == "blocklist/2", "the spare list went, although that did not help");
     cluster.passed();
     Ok(())

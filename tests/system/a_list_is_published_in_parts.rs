@@ -9,14 +9,16 @@ use silhouette_client::{
     Limits, PublishStep, Reason, Series,
     lists::{KeyKind, List, ListBuilder, SigningKey},
 };
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::Control};
+use silhouette_harness::{
+    certificates::Certificates, cluster::Cluster, configuration::Configuration, control::Control,
+};
 use silhouette_tests::system::{
     next_seed,
     relay::{Interference, Relay},
 };
 use tokio::sync::oneshot;
 
-use crate::a_hashed_list_survives_its_publisher::take_all_memory;
+use crate::a_hashed_list_survives_its_publisher::publisher_with_quota;
 
 const KEYS: u32 = 1_500;
 
@@ -132,25 +134,24 @@ async fn a_kill_between_parts_leaves_the_old_list_and_the_next_attempt_cleans_up
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_that_cannot_fit_is_refused_before_its_upload_with_what_it_needs() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::short_times().number("memory.budget_bytes", 256 << 20)).await?;
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
     let client = cluster.client()?;
     let series = client.series("leaked");
-    let is_refused = async |reason, advice| {
+    let is_refused = async |series: &Series, reason, advice| {
         let refusal = series.publish_hashed(keys_with("1")?).await.err().context("it fits")?;
         ensure!(refusal.known_reason() == Some(reason) && refusal.to_string().contains(advice), "{refusal}");
         ensure!(series.rounds().await?.is_empty(), "a round was started");
         Ok(())
     };
     set_round_limit(&cluster, 1_000).await?;
-    is_refused(Reason::RoundTooLarge, "cluster limits max_bytes_per_round=").await?;
+    is_refused(&series, Reason::RoundTooLarge, "cluster limits max_bytes_per_round=").await?;
 
-    // The nodes keep the memory for one part, but not for all.
+    // The quota is enough for one part, but not for all.
     set_round_limit(&cluster, 6_000).await?;
     let one_part = series.publish_hashed(keys_with("1")?).dry_run().await?.spec;
-    let room = client.start_round("room/1", &one_part).await?;
-    take_all_memory(&client).await?;
-    client.delete_round(room.uid).await?;
-    is_refused(Reason::MemoryBudgetExceeded, "memory").await?;
+    let quota = 2 * client.start_round("measured/1", &one_part).await?.reserved_bytes;
+    let publisher = publisher_with_quota(&cluster, &certificates, "leaked", quota).await?;
+    is_refused(&publisher.series("leaked"), Reason::MemoryBudgetExceeded, "leaked/").await?;
     cluster.passed();
     Ok(())
 }

@@ -115,8 +115,8 @@ async fn the_command_line_says_that_readers_of_a_plain_round_see_all_keys() -> R
     control.run(&["round", "get", "plain", "key", "--expect", "value"]).await?.succeeded()?;
     let described = control.run(&["round", "describe", "plain"]).await?;
     ensure!(described.stdout.contains("readers see all keys"), "{described:?}");
-    let reserved = cluster.node(0).metric("silhouette_memory_reserved_bytes").await?;
-    ensure!((30.0..1_000.0).contains(&reserved), "{reserved} bytes are reserved for one pair");
+    let stored = cluster.node(0).metric("silhouette_rounds_stored_bytes").await?;
+    ensure!((30.0..1_000.0).contains(&stored), "{stored} bytes are stored for one pair");
     cluster.passed();
     Ok(())
 }

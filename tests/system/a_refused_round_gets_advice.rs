@@ -1,19 +1,19 @@
-//! A round that is refused for lack of memory gets advice that works, in an error that programs read as before.
+//! A round that is refused for lack of memory gets a final error that programs can read, and no advice that cannot help.
 
-use anyhow::{Context as _, Result, bail, ensure};
-use silhouette_client::{Client, Error, Mode, Reason, Refusal, RoundSpec};
+use std::time::Duration;
+
+use anyhow::{Result, bail, ensure};
+use silhouette_client::{Error, Mode, Reason, Refusal, RoundSpec};
 use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
-    rounds::{check_answers, whole_reservation},
-    waiting::eventually,
+    rounds::{check_answers, large_spec},
     wire::{refused, spec},
 };
+use silhouette_proto::v1;
 use tonic::Code;
 use tonic_types::StatusExt as _;
-
-use crate::a_hashed_list_survives_its_publisher::take_all_memory;
 
 const MEBIBYTE: u64 = 1 << 20;
 
@@ -30,19 +30,8 @@ fn lack_of_memory<T>(outcome: Result<T, Error>) -> Result<Refusal> {
     }
 }
 
-/// Checks that a round is refused, that the suggested bound is admitted, and that twice that bound is not. Returns the message.
-async fn follow_advice(client: &Client, id: &str, spec: &RoundSpec) -> Result<String> {
-    let message = lack_of_memory(client.start_round(id, spec).await)?.message().to_owned();
-    let bound = message.split_once("a bound of ").and_then(|(_, rest)| rest.split(' ').next()?.parse::<u64>().ok());
-    let bound = bound.with_context(|| format!("no bound is suggested: {message}"))?;
-    lack_of_memory(client.start_round(id, &spec.clone().max_pairs(2 * bound)).await).context(message.clone())?;
-    let round = client.start_round(id, &spec.clone().max_pairs(bound)).await.context(message.clone())?;
-    client.delete_round(round.uid).await?;
-    Ok(message)
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn with_bounds_64_rounds_fit_one_gibibyte_and_publishing_changes_no_reservation() -> Result<()> {
+async fn with_bounds_64_rounds_fit_one_gibibyte_and_publishing_changes_no_charge() -> Result<()> {
     let cluster = Cluster::of(1, pod_of(1_024)).await?;
     let client = cluster.client()?;
     let pair = |number: u64| (number.to_be_bytes().to_vec(), number.to_le_bytes().to_vec());
@@ -56,7 +45,7 @@ async fn with_bounds_64_rounds_fit_one_gibibyte_and_publishing_changes_no_reserv
     }
     for (round, _) in &rounds {
         let reserved = client.get_round(round.uid).await?.reserved_bytes;
-        ensure!(reserved > 0 && reserved == round.reserved_bytes, "{round:?} now reserves {reserved} bytes");
+        ensure!(reserved > 0 && reserved == round.reserved_bytes, "{round:?} now has a charge of {reserved} bytes");
     }
     for (round, pairs) in &rounds {
         client.publish(round.uid, "w1", [pair(0)]).await?;
@@ -68,62 +57,60 @@ async fn with_bounds_64_rounds_fit_one_gibibyte_and_publishing_changes_no_reserv
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_suggested_bound_is_the_largest_power_of_two_that_is_admitted() -> Result<()> {
+async fn a_small_pod_refuses_only_rounds_that_promise_more_than_it_can_encode() -> Result<()> {
     let cluster = Cluster::of(1, pod_of(512)).await?;
-    let (client, control, default) = (cluster.client()?, cluster.control(), RoundSpec::for_workers(10));
+    let (client, default) = (cluster.client()?, RoundSpec::for_workers(10));
     for (id, spec) in
         [("full", &default), ("plain", &default.clone().plain()), ("small", &default.clone().small_hint())]
     {
-        let message = follow_advice(&client, id, spec).await?;
-        for part in ["1048576 pairs", "--max-pairs", "RoundSpec::max_pairs", "1000 pairs need", "budget of 358.3 MiB"] {
-            ensure!(message.contains(part), "{part}: {message}");
-        }
-        ensure!(!message.contains("delete"), "no deletion makes room for it: {message}");
+        let refusal = lack_of_memory(client.start_round(id, &spec.clone().max_pairs(1 << 20)).await)?;
+        ensure!(!refusal.message().contains("delete"), "no deletion makes room for it: {refusal}");
+        // Nobody may be left out for lack of memory when the deadline seals the round.
+        let sealed_at_deadline = spec.clone().deadline(Duration::from_hours(1)).seal_at_deadline();
+        lack_of_memory(client.start_round(id, &sealed_at_deadline).await)?;
+        client.start_round(id, spec).await?;
     }
-
-    // A raised limit does not apply to a round without a bound.
-    control.run(&["cluster", "limits", "max_pairs=4000000"]).await?.succeeded()?;
-    let message = follow_advice(&client, "raised", &default).await?;
-    ensure!(message.contains("grow to 1048576 pairs"), "{message}");
-    let message = follow_advice(&client, "bounded", &default.clone().max_pairs(4_000_000)).await?;
-    ensure!(message.contains("for 4000000 pairs") && message.contains(" GiB of memory"), "{message}");
-
-    control.run(&["cluster", "limits", "max_pairs=131072"]).await?.succeeded()?;
-    client.start_round("first", &default.clone().max_pairs(131_072)).await?;
-    let message = follow_advice(&client, "lowered", &default).await?;
-    ensure!(message.contains("grow to 131072 pairs") && message.contains("delete rounds"), "{message}");
+    // Each of these needs most of the memory, but only while it is encoded.
+    for number in 0..4 {
+        client.start_round(format!("large-{number}"), &default.clone().max_pairs(131_072)).await?;
+    }
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refusal_keeps_its_details_and_points_to_a_list_of_reservations() -> Result<()> {
-    let cluster = Cluster::of(3, pod_of(1_024)).await?;
+async fn a_refusal_is_final_and_has_the_same_details_everywhere() -> Result<()> {
+    let cluster = Cluster::of(3, pod_of(512)).await?;
     let (client, control) = (cluster.client()?, cluster.control());
-    let bytes = client.start_round("first", &whole_reservation(1)).await?.reserved_bytes;
+    client.start_and_publish("moving", &RoundSpec::for_workers(2), "w0", [("a", "1")]).await?;
 
     let follower = cluster.node(cluster.follower().await?).wire()?;
-    let refusal = eventually("the first round counts as abandoned, so that the refusal is final", async || {
-        let status = follower.start("second", spec(1)).await;
-        ensure!(status.as_ref().is_err_and(|status| status.get_details_retry_info().is_none()), "{status:?}");
-        refused(status)
-    })
-    .await?;
+    let status = follower.start("large", v1::RoundSpec { max_pairs: Some(1 << 20), ..spec(1) }).await;
+    ensure!(status.as_ref().is_err_and(|status| status.get_details_retry_info().is_none()), "{status:?}");
+    let refusal = refused(status)?;
     ensure!((refusal.code, refusal.reason.as_str()) == (Code::ResourceExhausted, "MEMORY_BUDGET_EXCEEDED"));
-    let left = 1_024 * MEBIBYTE * 7 / 10 - bytes;
-    let metadata = [("roundId", "second".to_owned()), ("bytes", bytes.to_string()), ("limit", left.to_string())];
-    ensure!(refusal.metadata == metadata.map(|(name, value)| (name.to_owned(), value)).into(), "{refusal:?}");
+    // With a `limit`, the publishers of 0.10 would delete their spare list in vain.
+    ensure!(refusal.metadata.keys().eq(["bytes", "ceiling", "roundId"]), "{refusal:?}");
+    let (bytes, ceiling): (u64, u64) = (refusal.metadata["bytes"].parse()?, refusal.metadata["ceiling"].parse()?);
+    ensure!(refusal.metadata["roundId"] == "large" && ceiling == 512 * MEBIBYTE * 7 / 10 && bytes > ceiling);
 
-    let in_one_call = client.start_and_publish("second", &RoundSpec::for_workers(1), "w0", [("a", "1")]).await;
+    let in_one_call = client.start_and_publish("large", &large_spec(1), "w0", [("a", "1")]).await;
     ensure!(lack_of_memory(in_one_call)?.message() == refusal.message);
-    let outcome = control.run(&["round", "start", "second", "--workers", "1"]).await?;
+    let outcome = control.run(&["round", "start", "large", "--workers=1", "--max-pairs=1048576"]).await?;
     ensure!(outcome.code == 1 && outcome.stderr.contains(&refusal.message), "{outcome:?}");
-    ensure!(refusal.message.contains("`silhouettectl round list -o wide`") && !refusal.message.contains("first"));
+    cluster.passed();
+    Ok(())
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_line_shows_the_charge_of_a_round() -> Result<()> {
+    let cluster = Cluster::of(1, pod_of(1_024)).await?;
+    let (client, control) = (cluster.client()?, cluster.control());
+    let bytes = client.start_round("first", &large_spec(1)).await?.reserved_bytes;
     let size = format!("{:.2}", bytes as f64 / MEBIBYTE as f64);
     for arguments in [&["round", "list", "-o", "wide"][..], &["round", "describe", "first"]] {
         let shown = control.run(arguments).await?.stdout;
-        ensure!(shown.contains(&size), "{size} MiB are reserved: {shown}");
+        ensure!(shown.contains(&size), "the charge is {size} MiB: {shown}");
     }
     ensure!(control.json(&["round", "list"]).await?[0]["reservedBytes"] == bytes);
     ensure!(control.json(&["round", "describe", "first"]).await?["reservedBytes"] == bytes);
@@ -132,35 +119,20 @@ async fn a_refusal_keeps_its_details_and_points_to_a_list_of_reservations() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn if_no_bound_fits_none_is_suggested() -> Result<()> {
-    let cluster = Cluster::of(1, pod_of(512)).await?;
-    let client = cluster.client()?;
-    take_all_memory(&client).await?;
-    let refusal = lack_of_memory(client.start_round("late", &RoundSpec::for_workers(1)).await)?;
-    ensure!(refusal.message().contains("no number of such pairs would fit"), "{refusal}");
-    lack_of_memory(client.start_round("late", &RoundSpec::for_workers(1).max_pairs(1)).await)?;
-    cluster.passed();
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_team_gets_a_bound_that_fits_its_share_and_the_cluster_and_learns_no_other_round() -> Result<()> {
+async fn a_team_is_told_its_quota_and_learns_no_other_round() -> Result<()> {
     let (cluster, certificates) = Certificates::cluster(1, pod_of(1_024)).await?;
-    let arguments = ["--role", "coordinator", "--rounds", "team-a/*", "--memory", "400MiB"];
+    let arguments = ["--role", "coordinator", "--rounds", "team-a/*", "--memory", "40MiB"];
     let token = certificates.token(&cluster.control(), "team-a", &arguments).await?;
     let team = certificates.client(cluster.endpoints()).token_file(token).build()?;
-    let default = RoundSpec::for_workers(1);
-    let message = follow_advice(&team, "team-a/1", &default).await?;
-    ensure!(message.contains("whole share of 400.0 MiB") && !message.contains("delete"), "{message}");
+    cluster.client()?.start_round("team-b/secret", &large_spec(1)).await?;
 
-    // Now the cluster has less left than the share.
-    cluster.client()?.start_round("team-b/secret", &whole_reservation(1)).await?;
-    let message = follow_advice(&team, "team-a/2", &default).await?;
+    let refusal = lack_of_memory(team.start_round("team-a/1", &large_spec(1)).await)?;
+    let message = refusal.message();
     ensure!(message.contains("team-a/*") && !message.contains("team-b"), "{message}");
-    let refusal = lack_of_memory(team.start_round("team-a/3", &default).await)?;
     let metadata = ["roundId", "limit", "rounds"].map(|name| refusal.metadata(name));
-    ensure!(metadata == ["team-a/3", "419430400", "team-a/*"].map(Some), "{refusal:?}");
+    ensure!(metadata == ["team-a/1", "41943040", "team-a/*"].map(Some), "{refusal:?}");
     ensure!(refusal.metadata("bytes").is_some() && refusal.retry_after().is_none(), "{refusal:?}");
+    team.start_round("team-a/1", &RoundSpec::for_workers(1)).await?;
     cluster.passed();
     Ok(())
 }
@@ -174,7 +146,6 @@ async fn a_publisher_is_advised_neither_of_a_flag_that_it_lacks_nor_of_a_deletio
     }
     let refusal = lack_of_memory(series.publish([("key", vec![0; 60_000])]).await)?;
     let message = refusal.message();
-    ensure!(message.contains("whole budget") && message.contains("values of up to 60000 bytes"), "{message}");
     ensure!(!message.contains("max-pairs") && !message.contains("delete"), "{message}");
     cluster.passed();
     Ok(())

@@ -1,20 +1,17 @@
-//! A round without `--max-pairs` starts small and grows once. If it cannot, it fails and names the remedy.
+//! A round without `--max-pairs` costs what it holds. A chunk beyond a node's memory or a team's quota is refused, and the round stays open.
 
-use anyhow::{Context as _, Result, ensure};
-use futures::future::try_join_all;
-use silhouette_client::{Client, Error, Mode, Phase, RoundSpec, RoundUid, ValueType};
+use anyhow::{Context as _, Result, bail, ensure};
+use silhouette_client::{Client, Error, Mode, Phase, Refusal, RoundSpec, RoundUid, ValueType};
 use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
-    rounds::{Pairs, SMALL_ROUND_PAIRS, check_answers, messages, numbered_pairs, whole_reservation},
+    rounds::{Pairs, SMALL_ROUND_PAIRS, check_answers, numbered_pairs},
     waiting::TIME_LIMIT,
 };
-use silhouette_proto::v1;
-use tonic::{Code, Status};
-use tonic_types::StatusExt as _;
+use silhouette_tests::system::caches::with_small_budget;
 
-/// One worker's pairs. They fit a small round, but those of two workers do not.
+/// One worker's pairs. They fit the first charge of a round, but those of two workers do not.
 fn half(worker: usize) -> Pairs {
     let count = SMALL_ROUND_PAIRS / 2 + 1;
     numbered_pairs(worker * count..(worker + 1) * count)
@@ -32,31 +29,46 @@ async fn has_both_halves(client: &Client, uid: RoundUid) -> Result<()> {
     check_answers(client, uid, &ends.concat(), Mode::Download).await
 }
 
-/// Lets the second worker publish, and checks that it and a waiting reader are told what to do. Returns the worker's message.
-async fn fails_to_grow(client: &Client, uid: RoundUid) -> Result<String> {
-    let (published, waited) = tokio::join!(client.publish(uid, "w1", half(1)), client.wait(uid).timeout(TIME_LIMIT));
-    let (refusal, failure) = (published.err().context("it has grown")?, waited.err().context("it is Ready")?);
-    ensure!(refusal.reason() == "MEMORY_BUDGET_EXCEEDED" && refusal.to_string().contains("--max-pairs"), "{refusal}");
-    ensure!(matches!(failure, Error::RoundFailed { .. }) && failure.to_string().contains("--max-pairs"), "{failure}");
-    Ok(refusal.to_string())
+async fn charge_of(client: &Client, uid: RoundUid) -> Result<u64> {
+    Ok(client.get_round(uid).await?.reserved_bytes)
 }
 
-fn is_temporary<T>(outcome: &Result<T, Status>) -> bool {
-    let is_temporary = |status: &Status| status.get_details_retry_info().is_some();
-    outcome.as_ref().is_err_and(|status| status.code() == Code::ResourceExhausted && is_temporary(status))
+/// The charge of an open round without flags: at its start, and after it has doubled once.
+async fn first_charges(client: &Client) -> Result<(u64, u64)> {
+    let round = client.start_round("measured", &RoundSpec::for_workers(2)).await?;
+    client.publish(round.uid, "w0", numbered_pairs(0..SMALL_ROUND_PAIRS + 1)).await?;
+    let doubled = charge_of(client, round.uid).await?;
+    client.delete_round(round.uid).await?;
+    Ok((round.reserved_bytes, doubled))
+}
+
+/// A client whose rounds, `team/*`, may take this many bytes together.
+async fn team_with_quota(cluster: &Cluster, certificates: &Certificates, bytes: u64) -> Result<Client> {
+    let arguments = ["--worker", "w{any}", "--rounds", "team/*", "--storage", &bytes.to_string()];
+    let token = certificates.token(&cluster.control(), "team", &arguments).await?;
+    Ok(certificates.client(cluster.endpoints()).token_file(token).build()?)
+}
+
+fn quota_refusal<T: std::fmt::Debug>(outcome: Result<T, Error>) -> Result<Refusal> {
+    match outcome {
+        Err(Error::Refused(refusal)) if refusal.reason() == "MEMORY_BUDGET_EXCEEDED" => {
+            ensure!(refusal.message().contains("team/*") && refusal.metadata("limit").is_some(), "{refusal:?}");
+            Ok(refusal)
+        }
+        other => bail!("the outcome is {other:?}"),
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn forty_small_rounds_are_open_at_once_in_a_default_pod() -> Result<()> {
-    for spec in [RoundSpec::for_workers(2), RoundSpec::for_workers(2).value_type(ValueType::U64)] {
-        let cluster = Cluster::of(1, Configuration::default_pod()).await?;
-        let client = cluster.client()?;
-        for number in 0..40 {
-            client.start_and_publish(format!("r{number}"), &spec, "w0", [("key", [1; 8])]).await?;
-        }
-        ensure!(client.list_rounds().await?.iter().filter(|round| round.phase == Phase::Open).count() == 40);
-        cluster.passed();
+async fn a_hundred_rounds_are_open_at_once_in_a_default_pod() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::default_pod()).await?;
+    let client = cluster.client()?;
+    let specs = [RoundSpec::for_workers(2), RoundSpec::for_workers(2).value_type(ValueType::U64)];
+    for (number, spec) in specs.iter().cycle().take(100).enumerate() {
+        client.start_and_publish(format!("r{number}"), spec, "w0", [("key", [1; 8])]).await?;
     }
+    ensure!(client.list_rounds().await?.iter().filter(|round| round.phase == Phase::Open).count() == 100);
+    cluster.passed();
     Ok(())
 }
 
@@ -88,73 +100,115 @@ async fn values_may_have_1024_bytes_and_the_refusal_of_longer_ones_names_the_fla
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_round_waits_for_room_that_is_coming_and_cannot_be_sealed_meanwhile() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::default_pod()).await?;
-    let (client, wire) = (cluster.client_builder().timeout(TIME_LIMIT).build()?, cluster.node(0).wire()?);
-    let uid = half_filled(&client, "growing").await?;
-    client.start_round("abandoned", &whole_reservation(2)).await?;
-    let moving = client.start_and_publish("moving", &whole_reservation(2), "w0", [("key", "1")]).await?.round;
+async fn a_chunk_that_no_node_could_encode_is_refused_and_its_round_keeps_the_earlier_pairs() -> Result<()> {
+    let cluster = Cluster::of(3, with_small_budget(Configuration::short_times())).await?;
+    let client = cluster.client()?;
+    let uid = half_filled(&client, "outgrown").await?;
+    let error = client.publish(uid, "w1", numbered_pairs(100_000..200_000)).await.err().context("the pairs fit")?;
+    ensure!(error.reason() == "ROUND_TOO_LARGE", "{error}");
+    assert_eq!(client.get_round(uid).await?.phase, Phase::Open);
 
-    let making_room = async {
-        let published = wire.publish(&uid.to_string(), "w1", messages(&half(1))).await;
-        ensure!(is_temporary(&published), "{published:?}");
-        let sealed = wire.rounds.clone().seal_round(v1::SealRoundRequest { round_uid: uid.to_string() }).await;
-        ensure!(is_temporary(&sealed), "{sealed:?}");
-        Ok(client.delete_round(moving).await?)
-    };
-    tokio::try_join!(making_room, async { Ok(client.publish(uid, "w1", half(1)).await?) })?;
-    has_both_halves(&client, uid).await?;
+    client.publish(uid, "w1", [("key", "value")]).await?;
+    client.wait(uid).timeout(TIME_LIMIT).await?;
+    check_answers(&client, uid, &[half(0), vec![("key".into(), "value".into())]].concat(), Mode::Download).await?;
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_round_that_cannot_grow_fails_for_its_worker_and_for_those_who_wait() -> Result<()> {
+async fn the_charge_shows_only_the_doublings_of_the_pairs() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::default_pod()).await?;
     let client = cluster.client()?;
-    let uid = half_filled(&client, "growing").await?;
-    for id in ["abandoned", "also-abandoned"] {
-        client.start_round(id, &whole_reservation(1)).await?;
+    let round = client.start_round("doubling", &RoundSpec::for_workers(10)).await?;
+    let (mut charges, mut published) = (vec![round.reserved_bytes], 0);
+    for pairs in [1, SMALL_ROUND_PAIRS, SMALL_ROUND_PAIRS + 1, 2 * SMALL_ROUND_PAIRS, 2 * SMALL_ROUND_PAIRS + 1] {
+        client.publish(round.uid, format!("w{pairs}"), numbered_pairs(published..pairs)).await?;
+        charges.push(charge_of(&client, round.uid).await?);
+        published = pairs;
     }
-    fails_to_grow(&client, uid).await?;
+    let changes: Vec<_> = charges.array_windows().map(|[before, after]| after.cmp(before) as i8).collect();
+    ensure!(changes == [0, 0, 1, 0, 1], "the charges are {charges:?}");
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_teams_round_grows_only_within_its_share() -> Result<()> {
+async fn one_long_value_changes_nothing_visible_before_sealing() -> Result<()> {
     let (cluster, certificates) = Certificates::cluster(1, Configuration::default_pod()).await?;
-    let arguments = ["--worker", "w{any}", "--rounds", "team/*", "--memory", "700MiB"];
-    let token = certificates.token(&cluster.control(), "team", &arguments).await?;
-    let (team, other) = (certificates.client(cluster.endpoints()).token_file(token).build()?, cluster.client()?);
-    let grows = async |client: &Client, id: &str| {
-        let uid = half_filled(client, id).await?;
-        client.publish(uid, "w1", half(1)).await?;
-        has_both_halves(client, uid).await
-    };
-    grows(&team, "team/first").await?;
+    let (all, node, spec) = (cluster.client()?, cluster.node(0), RoundSpec::for_workers(4));
+    let (first, doubled) = first_charges(&all).await?;
+    // The table for the long value is many times this quota.
+    let team = team_with_quota(&cluster, &certificates, doubled + first / 2).await?;
+    let mut seen = Vec::new();
+    for (id, bytes) in [("team/short", 1), ("team/long", 1_024)] {
+        let uid = team.start_and_publish(id, &spec, "w0", [("key", vec![b'v'; bytes])]).await?.round;
+        assert_eq!(charge_of(&team, uid).await?, first);
+        team.publish(uid, "w1", numbered_pairs(0..2 * SMALL_ROUND_PAIRS - 1)).await?;
+        assert_eq!(charge_of(&team, uid).await?, doubled);
 
-    let uid = half_filled(&team, "team/second").await?;
-    team.start_round("team/abandoned", &whole_reservation(1)).await?;
-    let message = fails_to_grow(&team, uid).await?;
-    ensure!(message.contains("team/*"), "{message}");
-    grows(&other, "other").await.context("the cluster itself has room")?;
+        let mut figures = vec![node.wire()?.status().await?.stored_bytes];
+        for metric in ["silhouette_rounds_stored_bytes", "silhouette_memory_reserved_bytes"] {
+            figures.push(node.metric(metric).await? as u64);
+        }
+        let more = numbered_pairs(2 * SMALL_ROUND_PAIRS - 1..2 * SMALL_ROUND_PAIRS);
+        let of_chunk = quota_refusal(team.publish(uid, "w2", more).await)?;
+        let of_start = quota_refusal(team.start_round("team/another", &spec).await)?;
+        let messages = [of_chunk, of_start].map(|refusal| {
+            format!("{} {:?}", refusal.message().replace(id, ""), ["bytes", "limit"].map(|name| refusal.metadata(name)))
+        });
+        seen.push((figures, messages, team.get_round(uid).await?.spec));
+        all.delete_round(uid).await?;
+    }
+    assert_eq!(seen[0], seen[1]);
     cluster.passed();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_round_grows_within_the_share_of_its_starter_whoever_publishes() -> Result<()> {
+async fn a_quota_refuses_the_chunk_that_raises_the_charge_until_the_team_makes_room() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::default_pod()).await?;
+    let all = cluster.client()?;
+    let (first, doubled) = first_charges(&all).await?;
+    let team = team_with_quota(&cluster, &certificates, first + doubled - 1).await?;
+    let (uid, other) = (half_filled(&team, "team/doubling").await?, half_filled(&team, "team/other").await?);
+
+    quota_refusal(team.publish(uid, "w1", half(1)).await)?;
+    let round = team.get_round(uid).await?;
+    ensure!((round.phase, round.workers_published, round.reserved_bytes) == (Phase::Open, 1, first), "{round:?}");
+    let foreign = half_filled(&all, "foreign").await?;
+    all.publish(foreign, "w1", half(1)).await.context("the cluster itself has room")?;
+
+    all.delete_round(other).await?;
+    team.publish(uid, "w1", half(1)).await?;
+    has_both_halves(&team, uid).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_quota_refuses_a_stream_whose_last_chunk_raises_the_charge() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::default_pod()).await?;
+    let (_, doubled) = first_charges(&cluster.client()?).await?;
+    let team = team_with_quota(&cluster, &certificates, doubled).await?;
+    let (spec, first) = (RoundSpec::for_workers(3), SMALL_ROUND_PAIRS + 1);
+    let uid = team.start_and_publish("team/full", &spec, "w0", numbered_pairs(0..first)).await?.round;
+    // Only the last pair is too much, and the chunks before it are still under way.
+    quota_refusal(team.publish(uid, "w1", numbered_pairs(first..2 * SMALL_ROUND_PAIRS + 1)).await)?;
+    assert_eq!(charge_of(&team, uid).await?, doubled);
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_is_charged_to_the_quota_of_its_starter_whoever_publishes() -> Result<()> {
     let (mut cluster, certificates) = Certificates::cluster(1, Configuration::default_pod()).await?;
-    let arguments = ["--worker", "w{any}", "--rounds", "team/*", "--memory", "700MiB"];
-    let token = certificates.token(&cluster.control(), "team", &arguments).await?;
-    let (team, other) = (certificates.client(cluster.endpoints()).token_file(token).build()?, cluster.client()?);
+    let other = cluster.client()?;
+    let (first, doubled) = first_charges(&other).await?;
+    let team = team_with_quota(&cluster, &certificates, first + doubled - 1).await?;
     let (of_team, of_other) = (half_filled(&team, "team/own").await?, half_filled(&other, "team/foreign").await?);
-    team.start_round("team/abandoned", &whole_reservation(1)).await?;
     cluster.restart_all().await?;
 
-    let message = fails_to_grow(&other, of_team).await?;
-    ensure!(message.contains("team/*"), "{message}");
+    quota_refusal(other.publish(of_team, "w1", half(1)).await)?;
     team.publish(of_other, "w1", half(1)).await?;
     has_both_halves(&team, of_other).await?;
     cluster.passed();
@@ -162,32 +216,24 @@ async fn a_round_grows_within_the_share_of_its_starter_whoever_publishes() -> Re
 }
 
 mod long {
-    use futures::{StreamExt as _, TryStreamExt as _, stream::FuturesUnordered};
+    use futures::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream::FuturesUnordered};
 
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn forty_five_rounds_that_all_outgrow_their_start_each_end_through_a_killed_leader() -> Result<()> {
+    async fn forty_five_rounds_that_double_at_once_all_finish_through_a_killed_leader() -> Result<()> {
         let mut cluster = Cluster::of(3, Configuration::default_pod()).await?;
         let client = cluster.client_builder().timeout(TIME_LIMIT).build()?;
-        // They leave room for only one of them to grow.
         let uids = try_join_all((0..45).map(async |number| half_filled(&client, &format!("r{number}")).await)).await?;
         let finish = async |uid| {
-            let published = client.publish(uid, "w1", half(1)).await;
-            let round = client.get_round(uid).await?;
-            if round.phase == Phase::Failed {
-                ensure!(round.failure.as_ref().is_some_and(|reason| reason.contains("--max-pairs")), "{round:?}");
-                return Ok(false);
-            }
-            published.with_context(|| format!("{round:?}"))?;
-            has_both_halves(&client, uid).await.map(|()| true)
+            client.publish(uid, "w1", half(1)).await?;
+            has_both_halves(&client, uid).await
         };
         let mut rounds: FuturesUnordered<_> = uids.into_iter().map(finish).collect();
-        let _first: Vec<_> = rounds.by_ref().take(3).try_collect().await?;
+        rounds.by_ref().take(3).try_collect::<()>().await?;
         let leader = cluster.leader().await?;
         cluster.node_mut(leader).kill()?;
-        let are_ready: Vec<_> = rounds.try_collect().await?;
-        ensure!(are_ready.contains(&true), "no round has grown under the new leader");
+        rounds.try_collect::<()>().await?;
         cluster.passed();
         Ok(())
     }

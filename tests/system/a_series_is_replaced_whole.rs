@@ -198,11 +198,8 @@ async fn a_small_hint_survives_a_restart_and_reaches_a_new_member() -> Result<()
 async fn the_small_hint_counts_towards_the_memory() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let (client, node) = (cluster.client()?, cluster.node(0));
-    client.series("daily").publish(list(1)).full_hint().await?;
-    let before = node.metric("silhouette_memory_reserved_bytes").await?;
-
-    client.series("daily").publish(list(2)).await?;
-    let reserved = node.metric("silhouette_memory_reserved_bytes").await? - before;
+    client.series("daily").publish(list(1)).await?;
+    let reserved = node.metric("silhouette_memory_reserved_bytes").await?;
     let shape = client.series("daily").newest().await?.shape;
     // Each column has 12,288 extra rows, and a row is a tag of 8 bytes and a value.
     ensure!(reserved > f64::from(12_288 * 9 * shape.shards()), "only {reserved} bytes are reserved");

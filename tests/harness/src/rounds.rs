@@ -11,11 +11,11 @@ use super::{cluster::Cluster, waiting::eventually, wire::Wire};
 /// Keys and their values.
 pub type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// The most pairs with which a round without flags neither grows nor gets a fitted layout.
+/// The most pairs with which a round without flags keeps its first charge, and gets no fitted layout.
 pub const SMALL_ROUND_PAIRS: usize = 1 << 14;
 
-/// A round that takes at its start what a round without flags may grow to: about 600 MiB.
-pub fn whole_reservation(workers: u32) -> RoundSpec {
+/// A round of up to a million pairs. It needs about 600 MiB to be encoded, and its files take about 90 MiB.
+pub fn large_spec(workers: u32) -> RoundSpec {
     RoundSpec::for_workers(workers).max_pairs(1 << 20)
 }
 

@@ -13,7 +13,7 @@ pub fn name(number: u64) -> String {
     format!("team/run-7/step-{number}")
 }
 
-/// A round that reserves little memory.
+/// A round that needs little memory.
 pub fn small_spec() -> RoundSpec {
     RoundSpec::for_workers(1).max_pairs(1).plain()
 }

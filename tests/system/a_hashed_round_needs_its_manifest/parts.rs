@@ -94,7 +94,16 @@ fn first_part(further_parts: u32) -> v1::StartRoundRequest {
 async fn a_first_part_is_refused_unless_all_will_fit_the_cluster_and_the_grant() -> Result<()> {
     let configuration = Configuration::short_times().number("memory.budget_bytes", 8 << 30);
     let (cluster, certificates) = Certificates::cluster(1, configuration).await?;
-    let arguments = ["--role", "publisher", "--series", "daily", "--memory", "2GiB"];
+    let measured = cluster
+        .node(0)
+        .wire()?
+        .rounds
+        .start_round(v1::StartRoundRequest { round_id: "measured/1".to_owned(), ..first_part(0) })
+        .await?;
+    let measured = measured.into_inner().round.context("the answer holds the round")?;
+    cluster.client()?.delete_round(measured.round_uid.parse()?).await?;
+    let (charge, quota) = (measured.reserved_bytes, measured.reserved_bytes * 5 / 2);
+    let arguments = ["--role", "publisher", "--series", "daily", "--storage", &quota.to_string()];
     let token = std::fs::read_to_string(certificates.token(&cluster.control(), "publisher", &arguments).await?)?;
     let authorization: AsciiMetadataValue = format!("Bearer {}", token.trim()).parse()?;
     let files = ClientFiles { authorities: certificates.path("ca.crt"), own: None, server_name: None };
@@ -104,11 +113,11 @@ async fn a_first_part_is_refused_unless_all_will_fit_the_cluster_and_the_grant()
         request.metadata_mut().insert("authorization", authorization.clone());
         wire.rounds.clone().start_round(request).await
     };
-    for (further_parts, free) in [(15, 8_u64 << 30), (2, 2 << 30)] {
+    for (further_parts, bound, free, per_part) in [(15, "ceiling", 8 << 30, 800_000_000), (2, "limit", quota, charge)] {
         let refusal = refused(start(further_parts).await)?;
         ensure!(refusal.reason == "MEMORY_BUDGET_EXCEEDED", "{refusal:?}");
-        ensure!(refusal.metadata["limit"] == free.to_string(), "{refusal:?}");
-        ensure!(refusal.metadata["bytes"].parse::<u64>()? > u64::from(further_parts + 1) * 800_000_000, "{refusal:?}");
+        ensure!(refusal.metadata[bound] == free.to_string(), "{refusal:?}");
+        ensure!(refusal.metadata["bytes"].parse::<u64>()? >= u64::from(further_parts + 1) * per_part, "{refusal:?}");
     }
     ensure!(refused(start(16).await)?.fields.contains_key("further_parts"));
     ensure!(cluster.node(0).wire()?.list().await?.is_empty());

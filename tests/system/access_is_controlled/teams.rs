@@ -7,7 +7,7 @@ use silhouette_client::RoundSpec;
 use silhouette_harness::{
     certificates::Certificates,
     configuration::Configuration,
-    rounds::whole_reservation,
+    rounds::large_spec,
     waiting::eventually,
     wire::{refused, spec},
 };
@@ -17,16 +17,15 @@ use tonic_prost::ProstCodec;
 use super::{allow_pods, anonymous, secured, token, with_token};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_team_cannot_reserve_more_memory_than_its_grant_allows() -> Result<()> {
+async fn a_team_cannot_take_more_storage_than_its_grant_allows() -> Result<()> {
     let (cluster, certificates) = secured().await?;
     let (control, all) = (cluster.control(), cluster.client()?);
     let pod = allow_pods(&certificates, &control).await?;
-    all.start_round("team-b/0", &whole_reservation(1)).await?;
-    let one_round = cluster.node(cluster.leader().await?).metric("silhouette_memory_reserved_bytes").await?;
-    let budget = format!("worker: 'w{{completion}}', rounds: ['team-a/*'], memory: {}", one_round * 2.5);
+    let one_round = all.start_round("team-b/0", &large_spec(1)).await?.reserved_bytes;
+    let budget = format!("worker: 'w{{completion}}', rounds: ['team-a/*'], storage: {}", one_round * 5 / 2);
     certificates.change_access(&control, "worker: 'w{completion}'", &budget).await?;
     let team = certificates.client(cluster.endpoints()).token_file(&pod).build()?;
-    let start = async |number: usize| team.start_round(format!("team-a/{number}"), &whole_reservation(1)).await;
+    let start = async |number: usize| team.start_round(format!("team-a/{number}"), &large_spec(1)).await;
     eventually("every node has the grant", async || {
         for endpoint in cluster.endpoints() {
             let client = certificates.client(vec![endpoint]).discover_members(false).token_file(&pod).build()?;
@@ -41,9 +40,9 @@ async fn a_team_cannot_reserve_more_memory_than_its_grant_allows() -> Result<()>
     for error in refused.into_iter().filter_map(Result::err) {
         ensure!(error.reason() == "MEMORY_BUDGET_EXCEEDED" && error.to_string().contains("team-a/*"), "{error}");
     }
-    all.start_round("team-b/1", &whole_reservation(1)).await.context("the other team is refused, too")?;
+    all.start_round("team-b/1", &large_spec(1)).await.context("the other team is refused, too")?;
     let first = started.into_iter().flatten().next().context("there are two")?;
-    team.start_round(first.id.as_str(), &whole_reservation(1)).await.context("a repeated start is refused")?;
+    team.start_round(first.id.as_str(), &large_spec(1)).await.context("a repeated start is refused")?;
     all.delete_round(first.uid).await?;
     start(8).await.context("a deleted round still counts")?;
     cluster.passed();

@@ -215,6 +215,23 @@ async fn a_round_beyond_the_limit_is_refused() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_start_is_refused_once_the_records_of_rounds_would_take_a_quarter_of_the_memory() -> Result<()> {
+    const RECORD_BYTES: u64 = 9_000;
+    const ROUNDS: u64 = 30;
+    let budget_bytes = 4 * ROUNDS * RECORD_BYTES;
+    let cluster =
+        Cluster::of(1, limits().number("rounds.max_open_rounds", 100).number("memory.budget_bytes", budget_bytes))
+            .await?;
+    let (wire, plain) = (cluster.node(0).wire()?, v1::RoundSpec { plain: true, ..spec(1, VALUE_BYTES) });
+    for number in 0..ROUNDS {
+        wire.start(&format!("round-{number}"), plain.clone()).await?;
+    }
+    refused_without_change(&cluster, Attempt::Start(plain), "", "TOO_MANY_ROUNDS", Code::ResourceExhausted).await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_client_with_default_limits_can_list_the_maximum_number_of_rounds() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
     let client = cluster.client()?;

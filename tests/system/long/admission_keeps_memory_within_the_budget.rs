@@ -1,8 +1,9 @@
-//! Rounds are admitted only if they fit the members' memory, and then stay within it.
+//! A round is admitted only if it fits the members' memory alone, and all rounds together then stay within it.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use futures::future::try_join_all;
 use silhouette_client::{Client, Mode, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
@@ -34,8 +35,8 @@ const KEY_BYTES: usize = 256;
 /// The upper bound of the search for the largest round.
 const PAIRS: u64 = 1 << 20;
 
-/// A round with fewer pairs is not worth filling.
-const FEW_PAIRS: u64 = 4_000;
+/// The number of the largest rounds that are kept. Their tables take more than the budget.
+const KEPT_ROUNDS: usize = 5;
 
 /// A kind of round.
 #[derive(Debug, Clone, Copy)]
@@ -102,16 +103,16 @@ async fn start_largest(cluster: &Cluster, kind: Kind, id: &str, step: u64) -> Re
     Ok(Some(Started { uid, pairs: admitted }))
 }
 
-/// Asserts that a round was refused for lack of memory, and returns how many bytes are left.
+/// Asserts that a round was refused for lack of memory, and returns how many bytes a round may need.
 fn too_large(refusal: &Refused) -> Result<u64> {
     ensure!(
         (refusal.reason.as_str(), refusal.code) == ("MEMORY_BUDGET_EXCEEDED", Code::ResourceExhausted),
         "{refusal:?}"
     );
     let number = |name: &str| -> Result<u64> { Ok(refusal.metadata.get(name).context("it is reported")?.parse()?) };
-    let (bytes, limit) = (number("bytes")?, number("limit")?);
-    ensure!(bytes > limit, "{bytes} bytes fit {limit}");
-    Ok(limit)
+    let (bytes, ceiling) = (number("bytes")?, number("ceiling")?);
+    ensure!(bytes > ceiling, "{bytes} bytes fit {ceiling}");
+    Ok(ceiling)
 }
 
 /// Publishes exactly this many pairs of a kind, by all workers at once, and waits until they can be read.
@@ -129,6 +130,10 @@ async fn fill(client: &Client, kind: Kind, round: &Started) -> Result<()> {
         published?.context("publishing")?;
     }
     client.wait(uid).await?;
+    look_up(client, kind, round).await
+}
+
+async fn look_up(client: &Client, kind: Kind, &Started { uid, pairs }: &Started) -> Result<()> {
     let sample = [0, pairs / 2, pairs - 1].map(|number| (kind.key(number), kind.value(number)));
     check_answers(client, uid, &sample.to_vec(), Mode::Pir).await?;
     check_answers(client, uid, &sample.to_vec(), Mode::Download).await
@@ -187,16 +192,18 @@ async fn the_heaviest_rounds_that_are_admitted_stay_within_the_budget() -> Resul
     fill(&client, LONG_KEYS, &round).await.with_context(|| format!("{round:?}"))?;
     memory.is_within_the_budget(&cluster, &format!("{} pairs", round.pairs))?;
     client.delete_round(round.uid).await?;
-    // Then fill the budget with rounds that are kept.
+    // Each of these has to evict the tables of the others.
     let mut rounds = Vec::new();
-    loop {
-        let id = format!("kept-{}", rounds.len());
-        let Some(round) = start_largest(&cluster, LONG_VALUES, &id, FEW_PAIRS).await? else { break };
+    for number in 0..KEPT_ROUNDS {
+        let round = start_largest(&cluster, LONG_VALUES, &format!("kept-{number}"), PAIRS / 256).await?;
+        let round = round.context("the rounds that are kept leave no room")?;
         fill(&client, LONG_VALUES, &round).await.with_context(|| format!("{round:?}"))?;
         rounds.push(round);
     }
-    ensure!(rounds.len() > 1, "there was room for {} rounds", rounds.len());
     cluster.settled().await?;
+    let stored_bytes = cluster.node(0).wire()?.status().await?.stored_bytes;
+    ensure!(stored_bytes > BUDGET_BYTES, "the rounds take only {stored_bytes} bytes");
+    try_join_all(rounds.iter().map(|round| look_up(&client, LONG_VALUES, round))).await?;
     memory.is_within_the_budget(&cluster, &format!("{} rounds", rounds.len()))?;
     cluster.passed();
     Ok(())
@@ -212,26 +219,15 @@ async fn a_round_one_pair_too_large_for_the_smallest_member_is_refused() -> Resu
     cluster.form().await?;
     let wire = cluster.node(0).wire()?;
 
-    // Refused because of its own maximum size.
     let largest = start_largest(&cluster, NUMEROUS, "largest", 1).await?.context("there is room")?;
-    cluster.client()?.delete_round(largest.uid).await?;
+    // Rounds take turns with the memory, so it leaves room for another like it.
+    wire.start("also-largest", NUMEROUS.spec(largest.pairs)).await?;
     let before = wire.comparable_rounds().await?;
     for node in cluster.nodes() {
         let beyond = node.wire()?.start("beyond", NUMEROUS.spec(largest.pairs + 1)).await;
-        ensure!(too_large(&refused(beyond)?)? == smallest, "the limit is not the smallest member's budget");
+        ensure!(too_large(&refused(beyond)?)? == smallest, "the ceiling is not the smallest member's budget");
     }
     ensure!(wire.comparable_rounds().await? == before, "rounds have changed");
-
-    // Refused because of other rounds' reservations.
-    let mut admitted = 0;
-    let left = loop {
-        match wire.start(&format!("one-of-many-{admitted}"), NUMEROUS.spec(10_000)).await {
-            Ok(_) => admitted += 1,
-            Err(status) => break too_large(&refused::<()>(Err(status))?)?,
-        }
-    };
-    ensure!(admitted > 1 && left < smallest, "{admitted} rounds leave {left} bytes of {smallest}");
-    ensure!(wire.list().await?.len() == admitted, "rounds that were refused are there");
     cluster.passed();
     Ok(())
 }

@@ -25,7 +25,8 @@ use crate::{
 Examples:
   silhouettectl round start levels-1 --workers 8
   silhouettectl round start levels-2 --workers alice,bob --value-type f64
-  silhouettectl round start levels-3 --workers 8 --deadline 10m --on-deadline seal
+  silhouettectl round start levels-3 --workers 8 --deadline 10m \\
+    --on-deadline seal
   silhouettectl round start levels-4 --workers 8 --dry-run")]
 pub(crate) struct Start {
     /// Id of the new round: up to 128 letters, digits, `-`, `_`, `.` and `/`

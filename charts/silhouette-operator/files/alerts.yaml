@@ -176,8 +176,28 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} may refuse the next round
+          summary: The lists in service fill the memory of {{ $labels.namespace }}/{{ $labels.pod }}
+          description: The cluster may refuse the next list, and any large round.
           runbook_url: MANUAL/operating/troubleshooting.md#rounds-are-refused-or-take-long-to-encode
+      - alert: SilhouetteRoundOversized
+        expr: silhouette_rounds_oversized > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.namespace }}/{{ $labels.pod }} has too little memory to encode or load a round
+          description: Nothing is lost. silhouettectl cluster status names the round.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-node-has-too-little-memory
+      # Misses alone are harmless: a small table loads at once. So this goes by the time that they take.
+      - alert: SilhouetteCacheThrashes
+        expr: rate(silhouette_cache_load_seconds_total[5m]) > 0.5
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.namespace }}/{{ $labels.pod }} spends most of its time refilling its {{ $labels.cache }} cache
+          description: The rounds in use do not fit into its memory together, so lookups or publications are slow.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-node-has-too-little-memory
       - alert: SilhouetteRoundsAbandoned
         expr: max by (namespace, silhouette_cluster) (silhouette_rounds_blocking) > 0
         for: 15m

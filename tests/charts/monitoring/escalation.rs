@@ -63,7 +63,9 @@ const OF_CLUSTERS: &[(&str, &[Failure])] = &[
             ("silhouette_memory_budget_bytes{NODE}", "9+0", "0+0"),
         ],
     ),
-    ("RoundsAbandoned", &[("silhouette_rounds_blocking{NODE}", "0+0", "64+0")]),
+    ("RoundOversized", &[("silhouette_rounds_oversized{NODE}", "0+0", "16384+0")]),
+    ("CacheThrashes", &[("silhouette_cache_load_seconds_total{NODE, cache='table'}", "0+0", "0+60")]),
+    ("RoundsAbandoned", &[("silhouette_rounds_blocking{NODE}", "0+0", "1024+0")]),
     (
         "EndedRoundsNearLimit",
         &[

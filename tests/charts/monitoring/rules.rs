@@ -148,6 +148,27 @@ fn check_firing(alert: &str, series: &[(String, String)], expected: &[(u32, &[&s
 }
 
 #[test]
+fn a_cache_is_reported_if_misses_keep_taking_most_of_the_time() -> Result<()> {
+    let loading = |namespace, cache: &str, values| {
+        of_cluster("silhouette_cache_load_seconds_total", namespace, &format!(r#"cache="{cache}""#), values)
+    };
+    let series = [
+        loading("tables", "table", "0+55x30"),
+        loading("indexes", "index", "0+40x30"),
+        loading("some-misses", "table", "0+6x30"),
+        loading("one-large-list", "table", "0+0x4 300+0x25"),
+    ];
+    check_firing("SilhouetteCacheThrashes", &series, &[(14, &[]), (21, &["indexes", "tables"])])
+}
+
+#[test]
+fn an_oversized_round_is_reported_until_the_node_has_more_memory() -> Result<()> {
+    let oversized = |namespace, values| of_cluster("silhouette_rounds_oversized", namespace, r#"pod="a""#, values);
+    let series = [oversized("too-small", "1+0x9 0+0x5"), oversized("deleted-at-once", "0 1 1 0+0x12")];
+    check_firing("SilhouetteRoundOversized", &series, &[(4, &[]), (6, &["too-small"]), (11, &[])])
+}
+
+#[test]
 fn losing_all_mirrors_is_reported_even_if_none_is_scraped() -> Result<()> {
     let of_operator = |count: &str, namespace, values| {
         of_cluster(&format!("silhouette_operator_mirrors_{count}"), namespace, r#"pod="operator""#, values)

@@ -135,9 +135,7 @@ spec:
                   description: What the pods of a service account may do. An account with several rules has the rights of all those rules.
                   properties:
                     memory:
-                      description: |-
-                        The memory that all rounds with these patterns may reserve together on each node, such as `1Gi`. Default: no limit
-                        of their own.
+                      description: The former name of `storage`.
                       maxLength: 15
                       minLength: 1
                       type: string
@@ -195,6 +193,14 @@ spec:
                       required:
                       - name
                       type: object
+                    storage:
+                      description: 'The disk space that these rounds may take together on each node, such as `1Gi`. Default: no limit of their own.'
+                      maxLength: 15
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a whole number of bytes, with a unit or without, such as 512Mi, 2Gi or 10G; with a unit it may have up to three decimals
+                        rule: self.matches('^([1-9][0-9]{0,14}|([1-9][0-9]{0,5}([.][0-9]{1,3})?|0[.][0-9]{0,2}[1-9])(k|M|G|T|Ki|Mi|Gi|Ti))$')
                     worker:
                       description: |-
                         For `Worker`: the name under which a pod may publish. `{completion}` is its index in an indexed Job, `{job}`
@@ -209,8 +215,10 @@ spec:
                   x-kubernetes-validations:
                   - message: 'access: a rule has worker, the name to publish under, if its role is Worker and only then'
                     rule: (self.role == 'Worker') == has(self.worker)
-                  - message: 'access: a rule with memory needs rounds, the patterns of the rounds that share it'
-                    rule: '!has(self.memory) || (has(self.rounds) && self.rounds.size() > 0) || (has(self.series) && self.series.size() > 0)'
+                  - message: 'access: a rule with storage or memory needs rounds, the patterns of the rounds that share it'
+                    rule: '!(has(self.storage) || has(self.memory)) || (has(self.rounds) && self.rounds.size() > 0) || (has(self.series) && self.series.size() > 0)'
+                  - message: 'access: memory is the former name of storage; set only storage'
+                    rule: '!(has(self.storage) && has(self.memory))'
                   - message: 'access: a rule with openRounds needs rounds or series'
                     rule: '!has(self.openRounds) || (has(self.rounds) && self.rounds.size() > 0) || (has(self.series) && self.series.size() > 0)'
                   - message: 'access: a rule of the role Publisher needs series, and cannot have rounds'
@@ -1113,9 +1121,7 @@ spec:
                 description: Resources and limits of rounds.
                 properties:
                   limits:
-                    description: |-
-                      Limits that all members share. From cluster version 4 on, they can be changed for new rounds; a field that is
-                      removed keeps its value.
+                    description: Limits that all members share. A change applies to new rounds; a field that is removed keeps its value.
                     properties:
                       encodingThreads:
                         description: 'Number of threads per encode that admission control assumes; members use no more. Default: 4.'
@@ -1136,7 +1142,7 @@ spec:
                         minimum: 1.0
                         type: integer
                       maxOpenRounds:
-                        description: 'Maximum number of rounds that accept pairs or are being encoded at the same time. Default: 64.'
+                        description: 'Maximum number of rounds that accept pairs or are being encoded at the same time. Default: 1024.'
                         format: int64
                         maximum: 1048576.0
                         minimum: 1.0
@@ -1148,7 +1154,7 @@ spec:
                         minimum: 1.0
                         type: integer
                       maxRounds:
-                        description: 'Maximum number of rounds that are neither deleted nor expired. Default: 1024.'
+                        description: 'Maximum number of rounds that are neither deleted nor expired. Default: 16384.'
                         format: int64
                         maximum: 1048576.0
                         minimum: 1.0
@@ -1176,7 +1182,7 @@ spec:
                     - message: rounds.limits.maxOpenRounds must not be more than rounds.limits.maxRounds
                       rule: '!has(self.maxOpenRounds) || !has(self.maxRounds) || self.maxOpenRounds <= self.maxRounds'
                   maxBytes:
-                    description: 'Memory that each node may use for rounds, at most 80 % of `resources.memory`. Default: 70 %.'
+                    description: 'Memory that each node may use to encode and cache rounds, at most 80 % of `resources.memory`. Default: 70 %.'
                     maxLength: 15
                     minLength: 1
                     type: string
@@ -1663,7 +1669,7 @@ spec:
               rule: '!has(self.mirrors) || (has(self.lists) && self.lists.size() > 0) || (has(self.mirrors.series) && self.mirrors.series.size() > 0) || (has(self.mirrors.publicSeries) && self.mirrors.publicSeries.size() > 0) || (has(self.mirrors.rounds) && self.mirrors.rounds.size() > 0)'
             - message: 'a public list needs mirrors, since nodes require credentials; add mirrors: {}'
               rule: has(self.mirrors) || !has(self.lists) || self.lists.all(list, !has(list.public) || !list.public)
-            - message: 'rounds.limits.encodingThreads cannot be changed: the memory that rounds reserve depends on it'
+            - message: 'rounds.limits.encodingThreads cannot be changed: the memory that rounds need depends on it'
               rule: '(has(self.rounds.limits) && has(self.rounds.limits.encodingThreads) ? self.rounds.limits.encodingThreads : 0) == (has(oldSelf.rounds.limits) && has(oldSelf.rounds.limits.encodingThreads) ? oldSelf.rounds.limits.encodingThreads : 0)'
           status:
             default:

@@ -141,7 +141,7 @@ def test_a_finished_run_repeats_its_results_and_refuses_other_input(team: Team) 
 
     assert "continue it with --resume" in error_of(team.start(0))
     assert "other settings (source: 0 and 1)" in error_of(team.start(0, "--resume", "--source=1"))
-    assert "max_pairs" in error_of(team.start(0, "--resume", "--vertices=99"))
+    assert "other settings (vertices: 100 and 99)" in error_of(team.start(0, "--resume", "--vertices=99"))
     graph.add_edge(0, 6)
     team.write(graph)
     assert "other inputs" in error_of(team.start(0, "--resume"))

@@ -38,7 +38,7 @@ const AUTOMATIC: u64 = 200;
 
 pub(super) async fn run(cluster: &mut Cluster, narration: Narration) -> Result<Vec<Row>> {
     Narration::title(&format!("round 2: {PAIRS} pairs, and the leader is killed"));
-    let spec = RoundSpec::for_workers(WORKERS).max_pairs(PAIRS).values_of(VALUE_BYTES);
+    let spec = RoundSpec::for_workers(WORKERS).values_of(VALUE_BYTES);
     let round = cluster.client()?.start_round(ROUND, &spec).await?.uid;
     let leader = cluster.leader().await?;
     narration.say(&format!("round {ROUND} is open; the leader is {}", cluster.node(leader).name()));

@@ -38,7 +38,7 @@ struct Report {
 pub(super) async fn run(cluster: &Cluster, narration: Narration, name: &str, graph: &Graph) -> Result<Vec<Row>> {
     Narration::title(&format!("round 1, {name}: {} vertices, {} edges", graph.order(), graph.size()));
     let id = format!("degrees/{name}");
-    let spec = RoundSpec::for_workers(WORKERS).max_pairs(graph.order() as u64).values_of(VALUE_BYTES);
+    let spec = RoundSpec::for_workers(WORKERS).values_of(VALUE_BYTES);
     let round = cluster.client()?.start_round(&id, &spec).await?.uid;
     narration.say(&format!("round {id} is open for {WORKERS} workers"));
 

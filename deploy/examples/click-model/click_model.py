@@ -21,7 +21,7 @@ if clicks.shape[1] != 2 or not np.isin(clicks[:, 1], (0, 1)).all():
     parser.error(f"each line of {args.clicks} must have an item's number, and then 0 or 1")
 
 client = connect()
-items, spec = client.wait(args.items), RoundSpec(workers=names, max_pairs=len(names), value_type=ROW, plain=True)
+items, spec = client.wait(args.items), RoundSpec(workers=names, value_type=ROW, plain=True)
 settings = {"items": items.uid, "batch": BATCH, "steps": STEPS, "rate": RATE, "clip": CLIP, "noise": NOISE}
 options = {"settings": settings, "inputs": [args.clicks], "state": np.zeros((2, 16)).tobytes(), "resume": args.resume}
 run = Steps(client, args.run, worker=args.worker, workers=names, folder="steps", spec=spec, **options)

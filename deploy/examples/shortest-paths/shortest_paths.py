@@ -35,8 +35,9 @@ try:
     if len(neighbours := sorted({other for _, other in edges})) > (lookups := args.lookups or args.vertices):
         raise ValueError(f"this worker's vertices have {len(neighbours)} neighbours; raise --lookups")
 
-    client, spec = connect(), RoundSpec(workers=names, max_pairs=args.vertices, max_key_bytes=20, value_type=int)
-    options = {"settings": {"source": args.source}, "inputs": [args.edges], "resume": args.resume}
+    client, spec = connect(), RoundSpec(workers=names, value_type=int)
+    settings = {"source": args.source, "vertices": args.vertices}
+    options = {"settings": settings, "inputs": [args.edges], "resume": args.resume}
     run = Steps(client, args.run, worker=me, workers=names, folder=args.folder, spec=spec, **options)
     if run.step == 0:
         first = [(args.source, 0)] if args.source in mine else []

@@ -75,8 +75,6 @@ spec:
         - helm-test/$(ROUND)
         - --workers
         - "1"
-        - --max-pairs
-        - "16"
         - --downloads
         - forbidden
         - --retention

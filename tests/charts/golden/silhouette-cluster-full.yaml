@@ -198,16 +198,17 @@ spec:
       role: Worker
       worker: helm
       rounds: [helm-test/*]
-    - memory: 1Gi
-      openRounds: 2
+    - openRounds: 2
       role: Worker
       rounds:
       - levels-*
       serviceAccount:
         name: worker
         namespace: jobs
+      storage: 1Gi
       worker: w{completion}
-    - role: Publisher
+    - memory: 1Gi
+      role: Publisher
       series:
       - blocklist
       serviceAccount:
@@ -428,8 +429,6 @@ spec:
         - helm-test/$(ROUND)
         - --workers
         - "1"
-        - --max-pairs
-        - "16"
         - --downloads
         - forbidden
         - --retention

@@ -232,8 +232,6 @@ spec:
         - helm-test/$(ROUND)
         - --workers
         - "1"
-        - --max-pairs
-        - "16"
         - --downloads
         - forbidden
         - --retention

@@ -44,8 +44,7 @@ since a ConfigMap would be a second hook that stays behind. */}}
     capabilities:
       drop: [ALL]
 {{- end -}}
-{{- /* The bound lets this round start in small pods and in busy clusters, which have no room for a round to grow. */ -}}
-{{- $start := list "round" "start" "helm-test/$(ROUND)" "--workers" "1" "--max-pairs" "16" "--downloads" "forbidden" "--retention" "10m" -}}
+{{- $start := list "round" "start" "helm-test/$(ROUND)" "--workers" "1" "--downloads" "forbidden" "--retention" "10m" -}}
 {{- $publish := list "round" "publish" "helm-test/$(ROUND)" "--worker" "helm" "--from" "/pairs/pairs.tsv" -}}
 {{- $wait := list "round" "wait" "helm-test/$(ROUND)" -}}
 {{- $look := list "round" "get" "helm-test/$(ROUND)" "vertex-17" "--mode" "pir" "--expect" "3" -}}

@@ -183,8 +183,8 @@ impl Client {
     /// [`Error::Refused`] with `ROUND_SPEC_DIFFERS` if a round with the same id exists, and has another spec or leaves a length or
     /// hint to the nodes that this one states,
     /// `ROUND_ID_RETIRED` if the id was in use within the last 24 hours, and `MEMORY_BUDGET_EXCEEDED`,
-    /// `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. If other rounds are
-    /// about to make room, the call waits in line instead. That counts as progress, so the client's timeout does not end it.
+    /// `DISK_FULL`, `TOO_MANY_OPEN_ROUNDS` or `TOO_MANY_ROUNDS` if the cluster has no room for the round. If other rounds are
+    /// about to make room, the call pauses and retries instead. That counts as progress, so the client's timeout does not end it.
     /// [`Error::Precondition`] with `UNIMPLEMENTED` if the nodes are too old, and must be updated first. [`Error::Refused`] with
     /// `VERSION_UNSUPPORTED` if the spec has a row type, and the cluster has yet to raise its version to 9.
     pub async fn start_round(&self, id: impl Into<String>, spec: &RoundSpec) -> Result<Round, Error> {
@@ -236,8 +236,6 @@ impl Client {
     /// Publishing the same pairs again, in any order and from any process, succeeds and changes nothing. Other pairs are an
     /// error for as long as the round exists. To replace values, use a [`Series`].
     ///
-    /// If the round has to grow for the pairs, the call may wait for room, as [a start](Self::start_round) does.
-    ///
     /// ```no_run
     /// # async fn run(client: silhouette_client::Client, round: silhouette_client::RoundUid)
     /// # -> Result<(), silhouette_client::Error> {
@@ -254,9 +252,10 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_CLOSED`, `KEY_CONFLICT` (another worker has published one of the keys),
     /// `DUPLICATE_KEY` (the pairs contain a key twice), `PUBLICATION_DIFFERS` (this worker has published something
-    /// else), `UPLOAD_SUPERSEDED` (this worker has started another upload), `MEMORY_BUDGET_EXCEEDED` (the round has failed
-    /// because it cannot grow), or with the limit that a pair exceeds. [`Error::Precondition`] with `PUBLICATION_UNCHECKED` if this
-    /// worker has already published, and the nodes cannot compare the pairs, as in a round that started below cluster version 8.
+    /// else), `UPLOAD_SUPERSEDED` (this worker has started another upload), `ROUND_TOO_LARGE` (the round would not fit a
+    /// node), `MEMORY_BUDGET_EXCEEDED` (the team's quota is used up), `DISK_FULL`, or with the limit that a pair exceeds.
+    /// [`Error::Precondition`] with `PUBLICATION_UNCHECKED` if this worker has already published, and the nodes cannot compare the
+    /// pairs, as in a round that started below cluster version 8.
     pub fn publish<'a, K, V>(
         &self,
         round: RoundUid,

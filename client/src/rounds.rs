@@ -130,7 +130,7 @@ pub struct Round {
     pub parts: Vec<RoundUid>,
     /// Whether it is one of those other parts.
     pub is_part: bool,
-    /// The memory that it reserves on each node, in bytes.
+    /// The disk space that its files take on each node, in bytes. Until the round is sealed, this is an estimate.
     pub reserved_bytes: u64,
     /// Empty until a hashed list is put into service.
     manifest: Bytes,

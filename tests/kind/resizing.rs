@@ -1,4 +1,4 @@
-//! Three nodes, five, and three again, with an operator that is killed in between. And less memory than the rounds reserve.
+//! Three nodes, five, and three again, with an operator that is killed in between. And less memory than a round needs.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +56,7 @@ async fn a_cluster_grows_and_shrinks_while_its_rounds_are_answered() -> Result<(
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn less_memory_than_an_open_round_reserves_reaches_only_one_pod() -> Result<()> {
+async fn less_memory_than_an_open_round_needs_reaches_only_one_pod() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     let set_memory = async |memory: &str| {
         sandbox.apply_with_tls(&["--set", &format!("resources.memory={memory},rounds.limits.maxPairs=1000000")]).await
@@ -64,8 +64,8 @@ async fn less_memory_than_an_open_round_reserves_reaches_only_one_pod() -> Resul
     set_memory("1Gi").await?;
     sandbox.settled(3).await?;
     let client = sandbox.worker().await?;
+    // Full, this round would need more than 256 MiB.
     let round = client.start_round("large", &RoundSpec::for_workers(1).max_pairs(1_000_000)).await?;
-    ensure!(round.reserved_bytes > 256 << 20, "the round reserves only {} bytes", round.reserved_bytes);
 
     set_memory("256Mi").await?;
     sandbox.until_reported("Reconciling", "TooLittleMemory", "raise resources.memory").await?;

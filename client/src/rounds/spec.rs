@@ -197,15 +197,15 @@ impl RoundSpec {
     /// Sets the maximum number of pairs of all workers together. The encoding's size then depends only on this number,
     /// not on the published pairs.
     ///
-    /// Nodes reserve memory for this many pairs until the round is Ready, so it never lacks any. Values then have up to 64 bytes
-    /// unless their length is set. Without a bound, a round starts small and grows once, or fails if there is no room for that.
+    /// The round starts only if this many pairs fit a node, so it never lacks memory later. Values then have up to 64 bytes
+    /// unless their length is set.
     #[must_use]
     pub fn max_pairs(mut self, pairs: u64) -> Self {
         self.max_pairs = Some(pairs);
         self
     }
 
-    /// Allows keys of up to this many bytes. With short keys, nodes reserve less memory.
+    /// Allows keys of up to this many bytes.
     #[must_use]
     pub fn keys_up_to(mut self, bytes: u32) -> Self {
         self.max_key_bytes = Some(bytes);

@@ -52,8 +52,8 @@ class Client(Connection):
     def start_round(self, id: str, spec: RoundSpec) -> Round:
         """Starts a round, or returns it if it was started with the same spec. Every worker may call this.
 
-        In a full cluster, the call waits in line for as long as other rounds are making room, whatever the `timeout`.
-        The logger `silhouette_client` says so. `publish` waits in the same way if the round has to grow.
+        In a full cluster, the call retries for as long as other rounds are making room, whatever the `timeout`.
+        The logger `silhouette_client` says so.
 
         Each worker then publishes its key-value pairs, waits for the other workers, and looks values up:
 

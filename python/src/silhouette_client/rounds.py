@@ -27,8 +27,7 @@ class RoundSpec:
     max_pairs: int | None = None
     """The maximum number of pairs of all workers together. It fixes the encoding's size, and hides the actual number.
 
-    Nodes reserve memory for this many pairs until the round is ready, so it never lacks any. Without a bound, a round
-    starts small and grows once, or fails if there is no room for that.
+    The round starts only if this many pairs fit a node, so it never lacks memory later.
     """
 
     max_value_bytes: int | None = None
@@ -80,7 +79,7 @@ class RoundSpec:
     """
 
     max_key_bytes: int | None = None
-    """Maximum length of a key. With short keys, nodes reserve less memory."""
+    """Maximum length of a key."""
 
     small_hint: bool = False
     """Whether to use a small hint, which suits clients that look up only a few keys.
@@ -187,7 +186,7 @@ class Round:
     """Whether the round is a part of a large list, other than the last. Deleting it deletes the whole list."""
 
     reserved_bytes: int = field(default=0, repr=False)
-    """The memory that the round reserves on each node."""
+    """The disk space that the round's files take on each node. Until the round is sealed, this is an estimate."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

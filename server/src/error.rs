@@ -278,6 +278,8 @@ pub enum ApiError {
         id: RoundId,
         bytes: u64,
         limit: u64,
+        /// The grant's whole quota, in bytes.
+        share: u64,
         /// The grant's patterns.
         rounds: String,
     },

@@ -30,8 +30,13 @@ impl MemoryShares {
         bytes <= self.small_jobs_bytes() / 2
     }
 
-    /// For all other jobs and for cached tables, beside the records of this many rounds.
+    /// For the lists in service and a job that runs alone, beside the records of this many rounds.
+    pub(crate) fn alone_bytes(self, rounds: usize) -> u64 {
+        self.budget_bytes.saturating_sub(rounds as u64 * RECORD_BYTES)
+    }
+
+    /// Likewise, for jobs that run side by side and for cached tables.
     pub(crate) fn pool_bytes(self, rounds: usize) -> u64 {
-        (self.budget_bytes - self.index_bytes() - self.small_jobs_bytes()).saturating_sub(rounds as u64 * RECORD_BYTES)
+        self.alone_bytes(rounds).saturating_sub(self.index_bytes() + self.small_jobs_bytes())
     }
 }

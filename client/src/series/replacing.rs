@@ -34,9 +34,18 @@ pub(super) fn in_service(rounds: &[Round]) -> Option<&Round> {
 
 /// How many bytes other rounds would have to give back, if a round was refused for lack of them, as by a quota.
 pub(super) fn missing_bytes(error: &Error) -> Option<u64> {
+    bytes_beyond("limit", error)
+}
+
+/// How much more memory the nodes would need, if a round does not fit there even when it is alone.
+pub(super) fn missing_memory(error: &Error) -> Option<u64> {
+    bytes_beyond("ceiling", error)
+}
+
+fn bytes_beyond(bound: &str, error: &Error) -> Option<u64> {
     let Error::Refused(refusal) = error else { return None };
     let number = |name| refusal.metadata(name)?.parse::<u64>().ok();
-    refusal.is(Reason::MemoryBudgetExceeded).then_some(number("bytes")?.saturating_sub(number("limit")?))
+    refusal.is(Reason::MemoryBudgetExceeded).then_some(number("bytes")?.saturating_sub(number(bound)?))
 }
 
 /// The numbers to try for the round after `last`.

@@ -341,7 +341,7 @@ fn check_quota(grant: &Grant, state: &State, id: &RoundId, bytes: impl FnOnce() 
     if limit >= bytes {
         return Ok(());
     }
-    Err(ApiError::GrantBudgetExceeded { id: id.clone(), bytes, limit, rounds: patterns([grant]) })
+    Err(ApiError::GrantBudgetExceeded { id: id.clone(), bytes, limit, share: budget, rounds: patterns([grant]) })
 }
 
 /// The patterns of rounds in these grants, as a list.

@@ -81,7 +81,7 @@ impl StartRequest {
     pub(crate) fn for_new_round(request: &v1::StartRoundRequest, state: &State) -> Result<Self, ApiError> {
         let mut start = Self::read(request, state.limits())?;
         if state.marks_rounds() {
-            start.spec.ceiling = state.ceiling();
+            start.spec.ceiling = state.ceiling_for(&start.id, &start.spec);
         } else {
             if start.spec.row_type.is_some() {
                 return Err(ApiError::RowTypeNeedsUpgrade);

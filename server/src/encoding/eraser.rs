@@ -38,14 +38,18 @@ impl Eraser {
         self.due.files.extend(files);
     }
 
+    /// A late encoder or fetcher may create the key of an ended round again, so each new key is looked at once. This must come before
+    /// the reconciler reads the state: a round that still has an encoding then will be seen to end.
+    pub(super) fn add_new_keys(&mut self, consensus: &Consensus) {
+        self.due.rounds.extend(consensus.store().encoding_keys().take_new());
+    }
+
     /// Begins with all that is due, unless erasing is under way.
     pub(super) fn start(&mut self, consensus: &Consensus, files: &Arc<EncodingFiles>) {
         if self.task.is_some() {
             return;
         }
-        // A late encoder or fetcher may create the key of an ended round again, so each new key is looked at once.
         let keys = consensus.store().encoding_keys();
-        self.due.rounds.extend(keys.take_new());
         // A snapshot creates the keys of its receipts before the state has their rounds. So ask only after the keys are listed.
         if !consensus.is_installing() {
             let state = consensus.state();

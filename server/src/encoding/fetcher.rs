@@ -36,6 +36,8 @@ use crate::{
 /// Maximum bytes fetched per second: half of a 1 Gbit/s network, so that the other half is left for appends and
 /// queries.
 const BYTES_PER_SECOND: u64 = 64 << 20;
+/// A source whose disk hangs still answers the connection's pings, and other jobs may be waiting for the memory of the fetch.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// First pause after a round could not be obtained ...
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 /// ... which doubles up to this.
@@ -137,20 +139,25 @@ impl Fetcher {
         }
         let turn = self.failures.checked_rem(sources.len()).unwrap_or(0);
         sources.rotate_left(turn);
-        self.fetch_files(uid, &sources, &format, agreed).await?;
-        let round = self.find_on_disk(uid, format, agreed).await?.ok_or(FetchError::Unreadable)?;
+        let fetched = self.fetch_files(uid, &sources, format, agreed).await?;
+        let round = self.complete(uid, fetched).await?.ok_or(FetchError::Unreadable)?;
         tracing::info!(%uid, "fetched the encoding");
         Ok(round)
     }
 
-    /// Returns a round if its encoding is on disk, and makes sure that it stays there. Computes its hint if that is missing.
+    /// Returns a round if its encoding is on disk.
     async fn find_on_disk(
         &self,
         uid: RoundUid,
         format: Format,
         agreed: FileDigests,
     ) -> Result<Option<HeldRound>, FetchError> {
-        let held = match self.inspect(uid, move |inspection| inspection.find(&format, agreed)).await? {
+        self.complete(uid, self.inspect(uid, move |inspection| inspection.find(&format, agreed)).await?).await
+    }
+
+    /// Computes a hint that is missing, and makes sure that the files stay on disk.
+    async fn complete(&self, uid: RoundUid, files: StoredFiles) -> Result<Option<HeldRound>, FetchError> {
+        let held = match files {
             StoredFiles::Both(held) => held,
             StoredFiles::NoEncoding => return Ok(None),
             StoredFiles::OnlyEncoding(held) => {
@@ -181,9 +188,10 @@ impl Fetcher {
         &self,
         uid: RoundUid,
         sources: &[MemberId],
-        format: &Format,
+        format: Format,
         agreed: FileDigests,
-    ) -> Result<(), FetchError> {
+    ) -> Result<StoredFiles, FetchError> {
+        self.loader.files.check_room(format.max_bytes())?;
         // Ask first whether any source has the round, or one that is lost would evict tables at every attempt.
         let shares = self.loader.pool.shares();
         if !shares.is_small(format.max_bytes()) {
@@ -197,7 +205,7 @@ impl Fetcher {
         // If no member sends the hint, it is computed: that takes longer but needs no other member.
         let hint = self.fetch(uid, sources, EncodingFile::Hint, agreed.hint, format.sizes(RoundFile::Hint)).await.ok();
         let files = Arc::clone(&self.loader.files);
-        spawn_blocking(move || store(&files, uid, agreed, &encoding, hint.as_deref())).await?
+        spawn_blocking(move || store(&files, uid, (&format, agreed), &encoding, hint.as_deref())).await?
     }
 
     /// Fetches a file with one of these sizes, from one source after another, for as long as any of them sends more.
@@ -235,16 +243,18 @@ impl Fetcher {
 fn store(
     files: &EncodingFiles,
     uid: RoundUid,
-    agreed: FileDigests,
+    (format, agreed): (&Format, FileDigests),
     encoding: &[u8],
     hint: Option<&[u8]>,
-) -> Result<(), FetchError> {
+) -> Result<StoredFiles, FetchError> {
     check_digest("encoding", Digest(*file_hasher().update(encoding).finalize().as_bytes()), agreed.encoding)?;
+    let held = HeldRound::of_file(uid, format, agreed, (encoding, encoding.len() as u64))?;
     if let Some(hint) = hint {
         check_digest("hint", Digest(hint_digest(hint)), agreed.hint)?;
         files.write(uid, agreed.hint, &[hint])?;
     }
-    Ok(files.write(uid, agreed.encoding, &[encoding])?)
+    files.write(uid, agreed.encoding, &[encoding])?;
+    Ok(if hint.is_some() { StoredFiles::Both(held) } else { StoredFiles::OnlyEncoding(held) })
 }
 
 /// Fetches the missing rest of a file from one source.
@@ -263,10 +273,12 @@ async fn fetch_rest(
         digest: Bytes::copy_from_slice(&digest.0),
         offset: partial.len() as u64,
     };
-    let mut parts = client.fetch_encoding(request).await?.into_inner();
+    let stalled = |_| Status::deadline_exceeded("the member has stopped sending");
+    let mut parts = timeout(STALL_TIMEOUT, client.fetch_encoding(request)).await.map_err(stalled)??.into_inner();
     let (begun, mut received, mut total) = (Instant::now(), 0, *sizes.end());
     while (partial.len() as u64) < total {
-        let part = parts.message().await?.ok_or_else(|| Status::unavailable("the file ended early"))?;
+        let part = timeout(STALL_TIMEOUT, parts.message()).await.map_err(stalled)??;
+        let part = part.ok_or_else(|| Status::unavailable("the file ended early"))?;
         if !sizes.contains(&part.total_bytes) || (partial.len() + part.part.len()) as u64 > part.total_bytes {
             return Err(Status::data_loss(format!("the file has {} bytes, not {total}", part.total_bytes)));
         }

@@ -196,9 +196,9 @@ impl EncodingFiles {
         }
     }
 
-    /// Whether the disk has room for files of this size.
-    pub(super) fn has_room_for(&self, bytes: u64) -> bool {
-        check_room(&self.directory, bytes).is_ok()
+    /// Fails unless the disk has room for files of this size.
+    pub(super) fn check_room(&self, bytes: u64) -> Result<(), StorageError> {
+        check_room(&self.directory, bytes)
     }
 
     /// Opens the file with this digest, for reading in pieces.

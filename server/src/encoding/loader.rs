@@ -2,7 +2,13 @@
 //!
 //! It changes no file. If one cannot be read, it asks for a [check](super::rehash), on which the reconciler acts.
 
-use std::{collections::HashMap, num::NonZeroUsize, ops::Range, sync::Arc, time::Instant};
+use std::{
+    collections::HashMap,
+    num::NonZeroUsize,
+    ops::Range,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use futures::{
@@ -21,6 +27,9 @@ use super::{
     registry::EncodingRegistry,
 };
 use crate::{cache_misses::MissCounter, ids::RoundUid, storage::StorageError};
+
+/// A load is skipped if no call has asked for it for this long when its turn comes. A client tries all other nodes meanwhile.
+const ABANDONED_AFTER: Duration = Duration::from_secs(20);
 
 /// The tables of some rounds, in their order; `None` if one could not be loaded.
 type Tables = Option<Vec<Arc<LoadedRound>>>;
@@ -46,8 +55,13 @@ pub(super) struct Loader {
     small_turn: tokio::sync::Mutex<()>,
     large_turn: tokio::sync::Mutex<()>,
     /// The loads that are under way or wait for their turn. All calls for the same rounds share one.
-    loads: Mutex<HashMap<Vec<RoundUid>, Shared<BoxFuture<'static, Tables>>>>,
+    loads: Mutex<HashMap<Vec<RoundUid>, SharedLoad>>,
     suspects: mpsc::Sender<Arc<HeldRound>>,
+}
+
+struct SharedLoad {
+    tables: Shared<BoxFuture<'static, Tables>>,
+    asked_at: Instant,
 }
 
 /// Why tables are loaded.
@@ -87,10 +101,11 @@ impl Loader {
                 loader.loads.lock().remove(&uids);
                 tables
             });
-            task.map(|tables| tables.ok().flatten()).boxed().shared()
+            SharedLoad { tables: task.map(|tables| tables.ok().flatten()).boxed().shared(), asked_at: Instant::now() }
         };
-        let load = self.loads.lock().entry(uids.clone()).or_insert_with(start).clone();
-        load.await
+        let renew = |load: &mut SharedLoad| load.asked_at = Instant::now();
+        let tables = self.loads.lock().entry(uids.clone()).and_modify(renew).or_insert_with(start).tables.clone();
+        tables.await
     }
 
     async fn load(&self, rounds: &[Arc<HeldRound>], occasion: Occasion) -> Tables {
@@ -100,6 +115,10 @@ impl Loader {
         }
         let _turn = if shares.is_small(bytes) { &self.small_turn } else { &self.large_turn }.lock().await;
         let uids: Vec<_> = rounds.iter().map(|held| held.uid).collect();
+        let is_abandoned = |load: &SharedLoad| load.asked_at.elapsed() > ABANDONED_AFTER;
+        if occasion == Occasion::Query && self.loads.lock().get(&uids).is_some_and(is_abandoned) {
+            return None;
+        }
         let _wanted = self.pool.want(&uids);
         // Another job may evict a table at once, so the last one is handed over directly.
         let mut last = None;

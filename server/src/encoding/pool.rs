@@ -96,6 +96,11 @@ impl Pool {
         self.shares.pool_bytes(self.rounds.load(Ordering::Relaxed))
     }
 
+    /// How much memory lists may keep beside a job of this size.
+    fn room_for_lists(&self, job_bytes: u64) -> u64 {
+        self.shares.alone_bytes(self.rounds.load(Ordering::Relaxed)).saturating_sub(job_bytes)
+    }
+
     /// Waits for the memory of a job.
     pub(super) async fn acquire(&self, bytes: u64) -> Result<Permit, ExceedsBudget> {
         if bytes > self.shares.budget_bytes {
@@ -127,7 +132,7 @@ impl Pool {
     }
 
     fn attempt(&self, bytes: u64) -> Attempt {
-        let mut cache = self.cache.lock();
+        let (mut cache, room_for_lists) = (self.cache.lock(), self.room_for_lists(bytes));
         let (ordinary, favoured) = (cache.ordinary_bytes(), cache.favoured_bytes());
         // Other jobs, their unstored results, and evicted tables that still answer a query.
         let busy = self.usage.bytes().saturating_sub(ordinary + favoured);
@@ -136,9 +141,9 @@ impl Pool {
         let room = self.capacity_bytes().saturating_sub(favoured + bytes).max(self.shares.small_jobs_bytes());
         if busy > room {
             Attempt::Wait
-        } else if favoured + bytes > self.shares.budget_bytes {
+        } else if favoured > room_for_lists {
             self.lists_due.notify_one();
-            Attempt::Retry(cache.evict_favoured(self.shares.budget_bytes - bytes))
+            Attempt::Retry(cache.evict_favoured(room_for_lists))
         } else if busy + ordinary > room {
             Attempt::Retry(cache.evict_ordinary(room - busy))
         } else {
@@ -201,7 +206,7 @@ impl Pool {
 
     /// Whether a job could get this much memory without evicting a list.
     pub(super) fn fits_beside_lists(&self, bytes: u64) -> bool {
-        self.cache.lock().favoured_bytes() + bytes <= self.shares.budget_bytes
+        self.cache.lock().favoured_bytes() <= self.room_for_lists(bytes)
     }
 
     /// Keeps the tables of these rounds from evicting each other, for as long as the result lives.

@@ -162,6 +162,7 @@ impl EncodingReconciler {
             if *waiting.borrow_and_update() > 0 {
                 self.drop_unstorable();
             }
+            self.eraser.add_new_keys(&self.consensus);
             let begun = Instant::now();
             let (view, work) = self.hold_agreed_rounds();
             let is_about_to_hold = self.publish_findings(&view, &work);

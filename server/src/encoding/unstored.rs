@@ -65,7 +65,7 @@ impl UnstoredEncodings {
             if is_due {
                 *retry = now + RETRY_PAUSE;
             }
-            !is_due || !files.has_room_for(*bytes)
+            !is_due || files.check_room(*bytes).is_err()
         });
         self.postponed.keys().copied()
     }

@@ -88,7 +88,7 @@ impl ApiError {
             }
             Self::Revoked { credential } => vec![(REVOKED, (*credential).to_owned())],
             Self::Temporary(refusal) => refusal.metadata(),
-            Self::GrantBudgetExceeded { id, bytes, limit, rounds } => vec![
+            Self::GrantBudgetExceeded { id, bytes, limit, rounds, .. } => vec![
                 ("roundId", id.to_string()),
                 ("bytes", bytes.to_string()),
                 ("limit", limit.to_string()),

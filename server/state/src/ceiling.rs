@@ -1,4 +1,5 @@
-//! The cluster's only rule for memory: each round must fit on one node when it is alone there, beside the lists in service.
+//! The cluster's only rule for memory: each round must fit on one node when it is alone there, beside the lists in service and the
+//! records of all rounds. A list must also fit beside those that are under way, since they will all be in memory at once.
 //!
 //! The leader writes that [ceiling](RoundSpec::ceiling) into the round's spec. Nothing is added up across rounds, because members
 //! take turns with their memory. So no round waits for another round's workers, or fails because of them.
@@ -20,6 +21,9 @@ use crate::ids::RoundId;
 
 /// A round's key index takes up to 64 bytes per key, and may take a quarter of the ceiling.
 const CEILING_BYTES_PER_KEY: u64 = 4 * 64;
+
+/// What a pair with a short key counts besides its value.
+const TYPICAL_PAIR_BYTES: u64 = 96;
 
 /// Content up to this size needs 14 MiB with the default options ...
 const SMALL_CONTENT: Content =
@@ -79,16 +83,19 @@ impl Round {
         Err(Rejection::ContentExceedsCeiling { id: self.id().clone(), ceiling })
     }
 
-    /// The most memory that a member has to find for this round at once, as far as that is public.
+    /// An estimate of the most memory that a member has to find for this round at once, from what is public about it.
     fn public_need(&self, limits: &Limits) -> u64 {
         let (spec, whole) = (self.spec(), Content::whole(self.spec(), limits));
-        let encoding = |pairs: u64, longest_value| {
-            let bytes = self.totals.charged_bytes.next_power_of_two().min(whole.bytes);
+        let encoding = |pairs: u64, longest_value: u32| {
+            let bytes = if spec.plain { self.charge } else { pairs * (u64::from(longest_value) + TYPICAL_PAIR_BYTES) };
             let content = if spec.is_checked_in_advance() { whole } else { Content { pairs, bytes, longest_value } };
             memory_for(content, spec, limits).unwrap_or(u64::MAX)
         };
         match self.phase() {
-            Phase::Open => encoding(self.pairs().next_power_of_two().min(whole.pairs), whole.longest_value),
+            Phase::Open => {
+                let pairs = if spec.plain { 0 } else { self.totals.held_pairs };
+                encoding(pairs.max(SMALL_CAPACITY).next_power_of_two().min(whole.pairs), whole.longest_value)
+            }
             Phase::Sealed(sealing) => {
                 encoding(sealing.parameters.capacity, sealing.parameters.values(spec).max_bytes())
             }
@@ -99,9 +106,29 @@ impl Round {
 }
 
 impl State {
-    /// The ceiling for a round that starts now; `None` until every voter has registered.
+    /// The ceiling for an ordinary round that starts now; `None` until every voter has registered.
     pub fn ceiling(&self) -> Option<u64> {
-        Some(self.memory_budget_bytes()?.saturating_sub(self.memory_of_lists()))
+        Some(
+            self.memory_budget_bytes()?.saturating_sub(self.memory_of_lists()).saturating_sub(self.memory_of_records()),
+        )
+    }
+
+    /// Likewise for a round with this name and spec, which may be for a list.
+    pub fn ceiling_for(&self, id: &RoundId, spec: &RoundSpec) -> Option<u64> {
+        if !spec.is_for_list(id) {
+            return self.ceiling();
+        }
+        let expected = |round: &Round| {
+            let whole = Content::whole(round.spec(), self.limits_of(round));
+            round.spec().plan_for(whole.pairs, whole.longest_value).map_or(0, |plan| served_bytes(&plan))
+        };
+        let unfinished = self.unfinished_rounds().filter(|round| round.is_for_list()).map(expected);
+        let under_way = unfinished.chain(self.rounds_awaiting_manifest().map(Round::served_bytes));
+        Some(under_way.fold(self.ceiling()?, u64::saturating_sub))
+    }
+
+    fn memory_of_records(&self) -> u64 {
+        self.live_round_count() as u64 * RECORD_BYTES
     }
 
     /// Memory that the lists in service take on each member.
@@ -130,8 +157,10 @@ impl State {
             round.public_need(self.limits_of(round)).saturating_sub(counted)
         };
         let largest = self.live_rounds().map(beside_lists).max().unwrap_or(0);
-        let records = self.live_round_count() as u64 * RECORD_BYTES;
-        self.memory_of_lists().saturating_add(largest).max(records)
+        // The estimate may be too high, and a member that has as much as any voter must always be able to replace one.
+        let voters = self.members().filter(|member| self.configuration().raft.is_voter(member.id));
+        let enough = voters.map(|voter| voter.memory_budget_bytes).max().unwrap_or(u64::MAX);
+        self.memory_of_lists().saturating_add(largest).saturating_add(self.memory_of_records()).min(enough)
     }
 
     /// The number of rounds at which a leader refuses new ones, because their records would take a quarter of the budget; `None`

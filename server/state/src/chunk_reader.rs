@@ -57,9 +57,10 @@ impl Round {
         index
     }
 
-    /// About how much memory its key index takes, once it is built. **Secret**, since it follows the number of pairs.
+    /// About how much memory its key index takes, once it is built. Calls wait by this, so it follows only the doublings of the
+    /// pairs.
     pub fn expected_index_bytes(&self) -> u64 {
-        KeyIndex::expected_bytes(self.totals.held_pairs)
+        KeyIndex::expected_bytes(self.totals.held_pairs.next_power_of_two())
     }
 }
 

@@ -3,7 +3,7 @@
 use silhouette_proto::{SERIES_WORKER, series_of};
 
 use super::{ExpectedWorkers, Phase, Round, RoundSpec, State};
-use crate::ids::ClusterTime;
+use crate::ids::{ClusterTime, RoundId};
 
 /// How long a Ready round waits for its manifest. After a day, its publisher has died or lost a race.
 const MANIFEST_WAIT_MS: u64 = 24 * 3_600_000;
@@ -70,6 +70,11 @@ impl State {
 }
 
 impl RoundSpec {
+    /// Whether a round with this spec and name is started for a list, or for a part of one.
+    pub(super) fn is_for_list(&self, id: &RoundId) -> bool {
+        self.hashed || (self.is_of_publisher() && series_of(id.as_str()).is_some())
+    }
+
     /// Whether its only worker is the publisher of a series. Other rounds may merely have the name of a list.
     pub fn is_of_publisher(&self) -> bool {
         let ExpectedWorkers::Names(workers) = &self.expected else { return false };
@@ -89,7 +94,7 @@ impl Round {
 
     /// Whether it was started for a list, or for a part of one.
     pub fn is_for_list(&self) -> bool {
-        self.spec().hashed || (self.is_of_publisher() && series_of(self.id().as_str()).is_some())
+        self.spec().is_for_list(self.id())
     }
 
     /// Whether this round of a series was published as a list.

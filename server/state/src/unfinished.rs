@@ -2,18 +2,20 @@
 //!
 //! Members may differ in these answers, so they are for calls and metrics, and never for applying an entry.
 
-use super::{Phase, PhaseName, Round, State};
+use super::{PhaseName, Round, State};
 use crate::ids::ClusterTime;
 
 /// How long after its start a round without publications is still expected to get them.
 const YOUNG_MS: u64 = 10_000;
 /// How long after a publication further ones are expected. Workers that compute between their calls arrive less evenly.
 const ACTIVE_MS: u64 = 60_000;
+/// How long a Sealed round may wait for its turn and be encoded. After that, the members probably lack the memory for it.
+const ENCODING_MS: u64 = 600_000;
 
 impl Round {
     /// Whether this Open or Sealed round is likely to be Ready soon.
     pub fn is_moving(&self, now: ClusterTime) -> bool {
-        matches!(self.phase(), Phase::Sealed(_))
+        self.sealing().is_some_and(|sealing| now < sealing.sealed_at.after(ENCODING_MS))
             || now < self.record.started_at.after(YOUNG_MS)
             || self.published_at.is_some_and(|at| now < at.after(ACTIVE_MS))
     }

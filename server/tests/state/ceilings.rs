@@ -153,6 +153,29 @@ fn a_member_needs_memory_for_the_largest_round_and_not_for_all() {
 }
 
 #[test]
+fn a_member_with_as_much_memory_as_the_voters_may_always_be_promoted() {
+    let mut machine = cluster(40 * MEBIBYTE);
+    start(&mut machine, 1, flagless(2)).unwrap();
+    publish(&mut machine, "a", 0..66_000, 1).unwrap();
+    machine.add_learner(4);
+    for member in 1..=4 {
+        let record = MemberRecord { memory_budget_bytes: 40 * MEBIBYTE, ..member_record(member) };
+        machine.apply(Command::RegisterMember { record }).unwrap();
+    }
+    assert!(machine.may_be_promoted(MemberId(4)));
+}
+
+#[test]
+fn a_sealed_round_that_is_never_encoded_stops_counting_as_about_to_finish() {
+    let mut machine = cluster(1 << 30);
+    start(&mut machine, 1, flagless(1)).unwrap();
+    machine.seal(1, 0).unwrap();
+    let is_moving_after =
+        |minutes: u64| machine.live_round(uid(1)).unwrap().is_moving(machine.now.after(minutes * 60_000));
+    assert!(is_moving_after(9) && !is_moving_after(10));
+}
+
+#[test]
 fn a_round_that_waits_to_grow_goes_on_after_the_raise_and_cannot_be_failed_for_that() {
     let mut machine = with_round(flagless(2));
     offer(&mut machine, 100 * MEBIBYTE);

@@ -23,7 +23,7 @@ use crate::{
     series::{
         Baseline, Pruning, now_ms,
         pruning::{Successor, expiry},
-        replacing::{in_service, list_spec, missing_bytes, spec_within},
+        replacing::{in_service, list_spec, missing_bytes, missing_memory, spec_within},
     },
 };
 
@@ -74,7 +74,7 @@ impl BareKeys {
 impl Upload {
     /// Adds to a refusal for lack of memory that shorter fingerprints would make the list fit, if they would.
     async fn advise_on_memory(&self, mut error: Error) -> Error {
-        let (Some(keys), Some(missing)) = (self.bare_keys, missing_bytes(&error)) else { return error };
+        let (Some(keys), Some(missing)) = (self.bare_keys, missing_memory(&error)) else { return error };
         let fingerprint_bytes = self.plan.fingerprint_bytes();
         let saved = compute(move || keys.saved_bytes(fingerprint_bytes)).await.ok().flatten();
         // The fullest bucket varies by chance, so only three quarters of the estimate are relied on.

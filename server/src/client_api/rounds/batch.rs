@@ -99,7 +99,7 @@ async fn publish_chunks(
     let pairs = numbered.iter().map(|chunk| check_chunk(target, chunk)).sum::<Result<_, _>>()?;
     if target.mode == UploadMode::Publishing && pairs > 0 {
         member.consensus.wait_for_index(header.uid, BATCH_WAIT).await;
-        check_charge(member, header, ChunkSize::new(0, chunks, pairs)).await?;
+        check_charge(member, header, &[ChunkSize::new(0, chunks, pairs)]).await?;
     }
     let chunks_digest = Some(Digest(chunks_digest(chunks)));
     let content = || Some(Digest(content_digest_of_chunks(chunks)));

@@ -103,6 +103,7 @@ pub(super) async fn publish(
         bounds,
         submitting: None,
         in_flight: FuturesOrdered::new(),
+        sizes: Vec::new(),
         committing: None,
         resume_sent: false,
         applied: LogIndex(0),
@@ -131,6 +132,8 @@ struct PublishStream {
     submitting: Option<BoxFuture<'static, Result<Outcome, ApiError>>>,
     /// Chunks that have been proposed.
     in_flight: FuturesOrdered<Outcome>,
+    /// The sizes of the chunks that are not known to be durable yet.
+    sizes: Vec<ChunkSize>,
     /// The commit, once it has been proposed. The state rejects it if one of the chunks before it was rejected.
     committing: Option<Result<Submission, ProposeError>>,
     resume_sent: bool,
@@ -233,7 +236,9 @@ impl PublishStream {
             Arrival::Next if self.target.mode == UploadMode::Publishing => {
                 let size =
                     ChunkSize::new(chunk.sequence, slice::from_ref(&chunk.chunk), check_chunk(&self.target, &chunk)?);
-                self.submitting = Some(self.submit(append_command(&self.header, chunk), size));
+                self.sizes.retain(|size| size.sequence >= self.upload_state.durable());
+                self.sizes.push(size);
+                self.submitting = Some(self.submit(append_command(&self.header, chunk)));
                 Ok(None)
             }
             // The worker has published already, so only its commit is compared.
@@ -247,11 +252,12 @@ impl PublishStream {
     }
 
     /// Submits a chunk, once there is room for it.
-    fn submit(&self, append: Command, size: ChunkSize) -> BoxFuture<'static, Result<Outcome, ApiError>> {
+    fn submit(&self, append: Command) -> BoxFuture<'static, Result<Outcome, ApiError>> {
         let (member, starts, header) = (self.member.clone(), self.starts.clone(), self.header.clone());
+        let sizes = self.sizes.clone();
         async move {
             member.consensus.wait_for_index(header.uid, STREAM_WAIT).await;
-            check_charge(&member, &header, size).await?;
+            check_charge(&member, &header, &sizes).await?;
             let may_grow = |state: &State| state.live_round(header.uid).is_some_and(|round| state.may_grow(round));
             if may_grow(&member.consensus.state()) {
                 // This waits for the outcome, so that nothing follows a chunk that has to be proposed again.

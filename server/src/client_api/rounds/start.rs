@@ -11,7 +11,10 @@ use silhouette_proto::{series_of, v1};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tracing::Instrument as _;
 
-use super::{migration::WaitingToGrow, room::check_disks};
+use super::{
+    migration::WaitingToGrow,
+    room::{are_bytes_coming, check_disks, finishing_rivals, is_rival, now},
+};
 use crate::{
     access::Caller,
     client_api::{random, unexpected, validate::StartRequest},
@@ -183,10 +186,6 @@ fn is_temporary(
 ) -> bool {
     let Ok(StartRequest { id, spec }) = StartRequest::read(request, state.limits()) else { return false };
     let now = now(member, state);
-    // An abandoned round gives back nothing.
-    let mut finishing =
-        state.unfinished_rounds().filter(|round| round.is_moving(now) && is_rival(caller, refusal, &id, round.id()));
-    let charge = |bytes: u64, round: &Round| bytes.saturating_add(state.charge_of(round));
     let is_coming = match *refusal {
         // A lone worker leaves no other waiting. And the publisher of a list makes room itself, once it is refused.
         ApiError::Rejected(Rejection::TooManyRounds { .. })
@@ -196,41 +195,37 @@ fn is_temporary(
         }
         ApiError::TooManyEndedRounds { wait, .. } => wait <= Duration::from_millis(SOON_MS),
         ApiError::Rejected(Rejection::TooManyOpenRounds { .. })
-        | ApiError::GrantShareExceeded { are_open: true, .. } => finishing.next().is_some(),
-        // Most rounds turn out smaller than their charge while they are open.
-        ApiError::Rejected(Rejection::MemoryBudgetExceeded { bytes, limit, .. })
-        | ApiError::GrantBudgetExceeded { bytes, limit, .. } => {
-            finishing.fold(0, charge) >= bytes.saturating_sub(limit)
+        | ApiError::GrantShareExceeded { are_open: true, .. } => {
+            finishing_rivals(member, state, caller, refusal, &id).next().is_some()
         }
-        ApiError::DiskFull { .. } => {
-            let staying = state.unwritten_bytes().saturating_sub(finishing.fold(0, charge));
-            check_disks(member, state, staying.saturating_add(state.file_bytes_at_start(&spec, request.further_parts)))
-                .is_ok()
+        // A list that goes into service frees the memory of the one that it replaces.
+        ApiError::Rejected(Rejection::RoundExceedsCeiling { bytes, .. }) => {
+            Some(bytes) <= state.ceiling()
+                && finishing_rivals(member, state, caller, refusal, &id).any(Round::is_for_list)
         }
+        ApiError::Rejected(Rejection::MemoryBudgetExceeded { .. })
+        | ApiError::GrantBudgetExceeded { .. }
+        | ApiError::DiskFull { .. } => are_bytes_coming(
+            member,
+            state,
+            caller,
+            refusal,
+            (&id, state.file_bytes_at_start(&spec, request.further_parts)),
+        ),
         _ => return false,
     };
     // The rounds that were in the way may all have gone since the refusal.
     is_coming || decide(member, state, now, caller, request).is_ok()
 }
 
-/// The cluster's time. The state's own clock stands still between entries.
-fn now(member: &Member, state: &State) -> ClusterTime {
-    member.consensus.leader_time().unwrap_or_else(|| state.clock())
-}
-
-/// Whether a round was refused because it exceeds the memory of a node even when it is alone there.
+/// Whether a round was refused because it exceeds the memory of a node, or a whole quota, even when it is alone.
 fn can_never_fit(state: &State, refusal: &ApiError) -> bool {
     match *refusal {
-        ApiError::Rejected(Rejection::RoundExceedsCeiling { .. }) => true,
+        ApiError::Rejected(Rejection::RoundExceedsCeiling { bytes, .. }) => Some(bytes) > state.ceiling(),
+        ApiError::GrantBudgetExceeded { bytes, share, .. } => state.adds_up_reservations() && bytes > share,
         ApiError::Rejected(Rejection::MemoryBudgetExceeded { bytes, .. }) => Some(bytes) > state.memory_budget_bytes(),
         _ => false,
     }
-}
-
-/// Whether the `other` round counts towards the limit that has refused this one.
-fn is_rival(caller: &Caller, refusal: &ApiError, id: &RoundId, other: &RoundId) -> bool {
-    let is_share = matches!(refusal, ApiError::GrantShareExceeded { .. } | ApiError::GrantBudgetExceeded { .. });
-    !is_share || caller.has_grant_for_both(id, other)
 }
 
 /// Readers of an unhashed series get its newest Ready round, so only a publisher may add one. A hashed round needs a manifest for that.

@@ -4,7 +4,9 @@ use silhouette_okvs::ValueLayout;
 use silhouette_proto::MAX_LIST_PARTS;
 use silhouette_server::{
     ids::MemberId,
-    state::{Command, Due, EndCause, Limits, MemberRecord, Phase, PhaseName, Rejection, Round, RoundSpec},
+    state::{
+        Command, Due, EndCause, Limits, MemberRecord, Phase, PhaseName, RECORD_BYTES, Rejection, Round, RoundSpec,
+    },
 };
 
 use super::{
@@ -158,17 +160,22 @@ fn all_parts_of_a_new_list_must_fit_beside_the_list_in_service_but_not_beside_th
     let mut machine = with_two_lists();
     machine.apply(Command::SetLimits { changes: [("max_rounds".to_owned(), 20)].into() }).unwrap();
     let check = |machine: &Machine, further_parts| {
-        let part = RoundSpec { max_pairs: Some(2_000), ceiling: machine.ceiling(), ..hashed() };
+        let part = RoundSpec { max_pairs: Some(2_000), ceiling: machine.ceiling_for(&list(7), &hashed()), ..hashed() };
         machine.check_further_parts(&list(7), &part, further_parts)
     };
-    let in_service = machine.reserved_memory_bytes();
-    assert!(machine.rounds_in_service().map(Round::uid).eq([3, 4, 5].map(uid)) && in_service > 0);
+    machine.apply(Command::DeleteRound { uid: uid(6) }).unwrap();
+    let in_service = machine.reserved_memory_bytes() + 5 * RECORD_BYTES;
+    assert!(machine.rounds_in_service().map(Round::uid).eq([3, 4, 5].map(uid)));
     offer(&mut machine, in_service);
     let Err(Rejection::RoundExceedsCeiling { bytes, ceiling: 0, .. }) = check(&machine, 2) else { panic!() };
     offer(&mut machine, in_service + bytes - 1);
     assert!(check(&machine, 2).is_err() && check(&machine, 1).is_ok());
     offer(&mut machine, in_service + bytes);
     assert_eq!(check(&machine, 2), Ok(()));
+
+    start(&mut machine, 8, "other/1", hashed()).unwrap();
+    offer(&mut machine, in_service + bytes + RECORD_BYTES);
+    assert!(check(&machine, 2).is_err() && machine.ceiling() == Some(bytes), "a list under way counts for lists alone");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
-    rounds::{Pairs, SMALL_ROUND_PAIRS, check_answers, numbered_pairs},
+    rounds::{Pairs, SMALL_ROUND_PAIRS, check_answers, large_spec, numbered_pairs, published},
     waiting::TIME_LIMIT,
 };
 use silhouette_tests::system::caches::with_small_budget;
@@ -152,7 +152,7 @@ async fn one_long_value_changes_nothing_visible_before_sealing() -> Result<()> {
         }
         let more = numbered_pairs(2 * SMALL_ROUND_PAIRS - 1..2 * SMALL_ROUND_PAIRS);
         let of_chunk = quota_refusal(team.publish(uid, "w2", more).await)?;
-        let of_start = quota_refusal(team.start_round("team/another", &spec).await)?;
+        let of_start = quota_refusal(team.start_round("team/large", &large_spec(1)).await)?;
         let messages = [of_chunk, of_start].map(|refusal| {
             format!("{} {:?}", refusal.message().replace(id, ""), ["bytes", "limit"].map(|name| refusal.metadata(name)))
         });
@@ -169,8 +169,10 @@ async fn a_quota_refuses_the_chunk_that_raises_the_charge_until_the_team_makes_r
     let (cluster, certificates) = Certificates::cluster(1, Configuration::default_pod()).await?;
     let all = cluster.client()?;
     let (first, doubled) = first_charges(&all).await?;
-    let team = team_with_quota(&cluster, &certificates, first + doubled - 1).await?;
-    let (uid, other) = (half_filled(&team, "team/doubling").await?, half_filled(&team, "team/other").await?);
+    // If this round were still open, the chunk would wait for it to finish.
+    let (other, _) = published(&cluster, "team/other", &RoundSpec::for_workers(1), 1).await?;
+    let team = team_with_quota(&cluster, &certificates, charge_of(&all, other).await? + doubled - 1).await?;
+    let uid = half_filled(&team, "team/doubling").await?;
 
     quota_refusal(team.publish(uid, "w1", half(1)).await)?;
     let round = team.get_round(uid).await?;
@@ -203,14 +205,14 @@ async fn a_quota_refuses_a_stream_whose_last_chunk_raises_the_charge() -> Result
 async fn a_round_is_charged_to_the_quota_of_its_starter_whoever_publishes() -> Result<()> {
     let (mut cluster, certificates) = Certificates::cluster(1, Configuration::default_pod()).await?;
     let other = cluster.client()?;
-    let (first, doubled) = first_charges(&other).await?;
-    let team = team_with_quota(&cluster, &certificates, first + doubled - 1).await?;
+    let (_, doubled) = first_charges(&other).await?;
+    let team = team_with_quota(&cluster, &certificates, doubled - 1).await?;
     let (of_team, of_other) = (half_filled(&team, "team/own").await?, half_filled(&other, "team/foreign").await?);
     cluster.restart_all().await?;
 
-    quota_refusal(other.publish(of_team, "w1", half(1)).await)?;
     team.publish(of_other, "w1", half(1)).await?;
     has_both_halves(&team, of_other).await?;
+    quota_refusal(other.publish(of_team, "w1", half(1)).await)?;
     cluster.passed();
     Ok(())
 }

@@ -28,8 +28,7 @@ spec:
         - name: start
           image: &image "@IMAGE@"
           command: &command [silhouettectl]
-          # Without a bound, a round needs room to grow to a million pairs, which the demonstration's small pods lack.
-          args: [round, start, "@ROUND@", --workers, "@WORKERS@", --max-pairs, "4000", --retention, 1h]
+          args: [round, start, "@ROUND@", --workers, "@WORKERS@", --retention, 1h]
           env: &env
             - {name: SILHOUETTECTL_ENDPOINTS, value: "demo.silhouette-demo.svc:7601"}
             - {name: SILHOUETTECTL_TIMEOUT, value: 2m}

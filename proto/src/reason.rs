@@ -71,7 +71,7 @@ reasons! {
         RoundIdRetired = "ROUND_ID_RETIRED", FailedPrecondition;
         /// A round with this id already exists and has a different spec.
         RoundSpecDiffers = "ROUND_SPEC_DIFFERS", AlreadyExists;
-        /// This node does not have the encoding; the nodes in `holders` do.
+        /// This node lacks the encoding, or is loading it; ask `holders`.
         RoundNotHeld = "ROUND_NOT_HELD", Unavailable;
         /// The query, hint or download names a different encoding digest; fetch the shape again.
         EncodingMismatch = "ENCODING_MISMATCH", FailedPrecondition;
@@ -218,7 +218,7 @@ reasons! {
         NotCaughtUp = "NOT_CAUGHT_UP", FailedPrecondition;
         /// There is no such member.
         MemberNotFound = "MEMBER_NOT_FOUND", NotFound;
-        /// The member offers less memory than rounds have reserved.
+        /// The member offers too little memory for existing rounds.
         MemberBudgetTooSmall = "MEMBER_BUDGET_TOO_SMALL", FailedPrecondition;
     }
 

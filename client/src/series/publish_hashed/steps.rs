@@ -60,7 +60,7 @@ struct BareKeys {
 }
 
 impl BareKeys {
-    /// About how much less the nodes would reserve with the shortest fingerprints. While they encode a part, they hold its pairs
+    /// About how much less memory the nodes would need with the shortest fingerprints. While they encode a part, they hold its pairs
     /// and its encoding beside the list.
     fn saved_bytes(self, fingerprint_bytes: usize) -> Option<u64> {
         let peak = |bytes| {

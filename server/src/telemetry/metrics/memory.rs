@@ -69,7 +69,7 @@ impl MemoryFigures {
         )?;
         out.counters(
             "silhouette_cache_load_seconds",
-            "Time spent on those misses",
+            "Time spent on cache misses",
             caches.map(|(label, misses)| (label, misses.time.as_secs_f64())),
         )
     }

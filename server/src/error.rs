@@ -98,7 +98,7 @@ pub enum ApiError {
     /// This node has the round's files, but not its table in memory.
     #[error(
         "this node is still loading the table of round {id}, or has too little memory for it (see silhouettectl cluster \
-         status); ask {}",
+         status); download the round, or ask {}",
         if holders.is_empty() { "again later".to_owned() } else { holders.join(" or ") }
     )]
     TableNotLoaded {
@@ -270,7 +270,7 @@ pub enum ApiError {
     /// A round needs more memory than the caller's grant has left.
     #[error(
         "round {id} needs {} more on each node, but only {} is left of the share that the caller's grant gives to \
-         the rounds {rounds}",
+         the rounds {rounds}; have some of them deleted, or have `storage` raised in the grant",
         MemorySize::Needed(*bytes),
         MemorySize::Available(*limit)
     )]

@@ -194,7 +194,7 @@ fn warn_of_a_small_budget(budget: u64, reserved: u64) {
         tracing::warn!(
             budget,
             reserved,
-            "this member offers less memory than is set aside for existing rounds; no round can be started until some have ended"
+            "this member offers less memory than is set aside for existing rounds; no round can be started until it has more, or lists are deleted"
         );
     }
 }

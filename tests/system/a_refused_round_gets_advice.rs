@@ -92,7 +92,8 @@ async fn a_refusal_is_final_and_has_the_same_details_everywhere() -> Result<()> 
     // With a `limit`, the publishers of 0.10 would delete their spare list in vain.
     ensure!(refusal.metadata.keys().eq(["bytes", "ceiling", "roundId"]), "{refusal:?}");
     let (bytes, ceiling): (u64, u64) = (refusal.metadata["bytes"].parse()?, refusal.metadata["ceiling"].parse()?);
-    ensure!(refusal.metadata["roundId"] == "large" && ceiling == 512 * MEBIBYTE * 7 / 10 && bytes > ceiling);
+    // The record of the other round takes 9,000 bytes.
+    ensure!(refusal.metadata["roundId"] == "large" && ceiling == 512 * MEBIBYTE * 7 / 10 - 9_000 && bytes > ceiling);
 
     let in_one_call = client.start_and_publish("large", &large_spec(1), "w0", [("a", "1")]).await;
     ensure!(lack_of_memory(in_one_call)?.message() == refusal.message);

@@ -197,6 +197,8 @@ async fn a_quota_refuses_a_stream_whose_last_chunk_raises_the_charge() -> Result
     // Only the last pair is too much, and the chunks before it are still under way.
     quota_refusal(team.publish(uid, "w1", numbered_pairs(first..2 * SMALL_ROUND_PAIRS + 1)).await)?;
     assert_eq!(charge_of(&team, uid).await?, doubled);
+    // The refused upload has left nothing behind that would count.
+    team.publish(uid, "w2", numbered_pairs(first..2 * SMALL_ROUND_PAIRS)).await?;
     cluster.passed();
     Ok(())
 }

@@ -132,6 +132,26 @@ async fn a_list_in_service_is_loaded_in_advance_and_not_evicted_by_other_rounds(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_cannot_load_the_list_in_service_is_not_ready() -> Result<()> {
+    let mut cluster = Cluster::of(1, with_budget(2 * SMALL_BUDGET_BYTES)).await?;
+    cluster.client()?.series("daily").publish(list(1)).await?;
+    cluster.settled().await?;
+    cluster.node_mut(0).stop().await?;
+    cluster.node(0).configure(&with_budget(1 << 20))?;
+    cluster.node_mut(0).start().await?;
+    let wire = cluster.node(0).wire()?;
+    eventually("the list is the only reason why the node is not ready", async || {
+        let status = wire.status().await?;
+        let failing: Vec<_> = status.checks.iter().filter(|check| !check.ok).map(|check| check.name.as_str()).collect();
+        ensure!(failing == ["rounds-held"] && status.oversized_round_ids == ["daily/1"], "{status:?}");
+        Ok(())
+    })
+    .await?;
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_evicted_list_in_service_is_not_replaced_by_an_older_one() -> Result<()> {
     let cluster = Cluster::of(1, with_small_budget(Configuration::short_times())).await?;
     let client = cluster.client()?;

@@ -16,7 +16,7 @@ use futures::{
     future::{BoxFuture, Shared},
 };
 use parking_lot::Mutex;
-use tokio::{sync::mpsc, task::spawn_blocking};
+use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
 
 use super::{
     LoadedRound,
@@ -30,6 +30,9 @@ use crate::{cache_misses::MissCounter, ids::RoundUid, storage::StorageError};
 
 /// A load is skipped if no call has asked for it for this long when its turn comes. A client tries all other nodes meanwhile.
 const ABANDONED_AFTER: Duration = Duration::from_secs(20);
+
+/// A list that did not fit, or could not be read, is tried again after this time.
+const PRELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The tables of some rounds, in their order; `None` if one could not be loaded.
 type Tables = Option<Vec<Arc<LoadedRound>>>;
@@ -169,15 +172,21 @@ impl Loader {
 
     /// Keeps the lists in memory, as far as they fit together. Never returns.
     pub(super) async fn preload_lists(self: Arc<Self>) {
+        let budget_bytes = self.pool.shares().budget_bytes;
         loop {
             let lists = self.registry.findings.read().lists.clone();
             for held in lists.into_iter().filter_map(|uid| self.registry.get(uid)) {
-                if self.pool.peek(&held).is_none() && self.pool.fits_beside_lists(held.loading_bytes(self.threads)) {
+                let (is_cold, loading_bytes) = (self.pool.peek(&held).is_none(), held.loading_bytes(self.threads));
+                if is_cold && self.pool.fits_beside_lists(loading_bytes) {
                     self.load(std::slice::from_ref(&held), Occasion::InAdvance).await;
+                } else if is_cold && (loading_bytes > budget_bytes || !self.pool.fits_beside_lists(held.loaded_bytes()))
+                {
+                    // The node stays unready, so that a rolling restart with too little memory stops here.
+                    continue;
                 }
                 self.registry.mark_loaded(held.uid);
             }
-            self.pool.lists_due.notified().await;
+            timeout(PRELOAD_INTERVAL, self.pool.lists_due.notified()).await.ok();
         }
     }
 

@@ -206,7 +206,7 @@ impl Pool {
 
     /// Whether a job could get this much memory without evicting a list.
     pub(super) fn fits_beside_lists(&self, bytes: u64) -> bool {
-        self.cache.lock().favoured_bytes() <= self.room_for_lists(bytes)
+        bytes <= self.shares.budget_bytes && self.cache.lock().favoured_bytes() <= self.room_for_lists(bytes)
     }
 
     /// Keeps the tables of these rounds from evicting each other, for as long as the result lives.

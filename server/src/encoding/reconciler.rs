@@ -250,7 +250,11 @@ impl EncodingReconciler {
         findings.encoded = sealed.iter().map(|round| round.uid).filter(is_encoded).collect();
         findings.missing = ready.iter().map(|round| round.uid).filter(|uid| !work.keep_held.contains(uid)).collect();
         let oversized = view.rounds.iter().filter(|round| round.is_oversized && !work.keep_held.contains(&round.uid));
-        findings.oversized = oversized.map(|round| round.uid).collect();
+        let oversized: Vec<_> = oversized.map(|round| round.uid).collect();
+        if oversized.len() > findings.oversized.len() {
+            tracing::warn!(rounds = oversized.len(), "this node has too little memory to encode some rounds");
+        }
+        findings.oversized = oversized;
         if let Some(lists) = lists.filter(|lists| *lists != findings.lists) {
             findings.lists = lists;
             self.loader.pool.set_lists(&findings.lists);
@@ -305,6 +309,7 @@ impl EncodingReconciler {
         let Loader { registry, pool, threads, .. } = &*self.loader;
         let uid = held.uid;
         if held.table.is_some() && held.loading_bytes(*threads) > self.settings.memory.budget_bytes {
+            tracing::warn!(%uid, "this node has too little memory to load the round's table");
             registry.unloadable.write().insert(uid);
         }
         registry.put(held, unstored);

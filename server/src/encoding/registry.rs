@@ -18,7 +18,7 @@ struct Entry {
     /// Its address changes whenever its files are replaced, which makes earlier checks of them obsolete.
     held: Arc<HeldRound>,
     unstored: Option<Arc<LoadedRound>>,
-    /// Whether it has been in memory since this process started, or loading it in advance was tried.
+    /// Whether it has been in memory since this process started, or will fit there at its first query.
     was_loaded: bool,
 }
 

@@ -5,7 +5,7 @@
 //! entries have the same state ([`Snapshot::digest`]).
 //!
 //! # Invariants
-//! - A rejected entry changes nothing but the clock. (One deliberate exception: a commit that can never succeed drops
+//! - A rejected entry changes nothing but the clock. (One deliberate exception: an upload that can never succeed drops
 //!   what it staged.)
 //! - What the leader checked before it proposed an entry is checked again here, because the state may have changed
 //!   since.

@@ -27,7 +27,7 @@ pub struct Limits {
     /// message.
     pub max_chunk_bytes: u32,
     /// Maximum number of rounds that are Open or Sealed at the same time (`TOO_MANY_OPEN_ROUNDS`). If only `max_rounds` is
-    /// set, this is a sixteenth of it, between 64 and 1,024.
+    /// set, this is a sixteenth of it, within 64 to 1,024, or equals a lower one.
     pub max_open_rounds: u32,
     /// Maximum number of rounds, not counting deleted and expired ones (`TOO_MANY_ROUNDS`).
     pub max_rounds: u32,

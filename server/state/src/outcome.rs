@@ -186,8 +186,8 @@ pub enum Rejection {
     MemoryBudgetExceeded { id: RoundId, bytes: u64, limit: u64 },
     /// A new round would not fit on a node even when it is alone there.
     #[error(
-        "round {id} could need {} of memory, but a node has only {} for a round, beside the lists in service; give the nodes \
-         more memory, or ask for fewer pairs, or for shorter keys and values",
+        "round {id} could need {} of memory, but a node has only {} for a round, beside the lists in service; give the \
+         smallest node more memory, delete a list, or ask for fewer pairs or for shorter keys and values",
         MemorySize::Needed(*bytes),
         MemorySize::Available(*ceiling)
     )]
@@ -195,7 +195,7 @@ pub enum Rejection {
     /// With these pairs, the round would not fit on a node. What it would need is secret.
     #[error(
         "with these pairs, round {id} would need more than the {} of memory that a node had for it when it started; divide \
-         the pairs among several rounds, or give the nodes more memory and start a new round",
+         the pairs among several rounds, shorten the longest value (every row is as long), or give the nodes more memory and start a new round",
         MemorySize::Available(*ceiling)
     )]
     ContentExceedsCeiling { id: RoundId, ceiling: u64 },

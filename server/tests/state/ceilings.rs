@@ -71,6 +71,7 @@ fn content_above_the_ceiling_is_refused_and_the_round_goes_on_without_it() {
         publish(&mut machine, "a", 0..10, 1).unwrap();
         let refusal = stage(&mut machine, "b", 10..pairs, length).unwrap_err();
         assert_eq!(refusal, Rejection::ContentExceedsCeiling { id: round_id(1), ceiling: 30 * MEBIBYTE });
+        assert_eq!(machine.live_round(uid(1)).unwrap().staged_chunks().count(), 0, "they would keep others out");
         machine.seal(1, 0).unwrap();
         assert!(machine.live_round(uid(1)).unwrap().encoding_memory_bytes() <= 30 * MEBIBYTE);
     }

@@ -220,12 +220,15 @@ async fn a_round_one_pair_too_large_for_the_smallest_member_is_refused() -> Resu
     let wire = cluster.node(0).wire()?;
 
     let largest = start_largest(&cluster, NUMEROUS, "largest", 1).await?.context("there is room")?;
-    // Rounds take turns with the memory, so it leaves room for another like it.
-    wire.start("also-largest", NUMEROUS.spec(largest.pairs)).await?;
+    // Rounds take turns with the memory, so it leaves room for another like it. Only its record, of 9,000 bytes, counts.
+    wire.start("nearly-as-large", NUMEROUS.spec(largest.pairs * 9 / 10)).await?;
     let before = wire.comparable_rounds().await?;
     for node in cluster.nodes() {
         let beyond = node.wire()?.start("beyond", NUMEROUS.spec(largest.pairs + 1)).await;
-        ensure!(too_large(&refused(beyond)?)? == smallest, "the ceiling is not the smallest member's budget");
+        ensure!(
+            too_large(&refused(beyond)?)? == smallest - 2 * 9_000,
+            "the ceiling is not the smallest member's budget"
+        );
     }
     ensure!(wire.comparable_rounds().await? == before, "rounds have changed");
     cluster.passed();

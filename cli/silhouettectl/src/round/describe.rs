@@ -192,7 +192,7 @@ impl Describe {
         let client = session.client()?;
         let round = client.get_round(self.id.as_str()).await?;
         let retrieval = match round.phase {
-            Phase::Ready if !round.spec.plain && !round.is_part => match client.shape(round.uid).await {
+            Phase::Ready if !round.spec.plain && !round.is_part && !round.lost => match client.shape(round.uid).await {
                 // Administrators and coordinators may see a round, but not read it.
                 Err(error) if error.known_reason() == Some(Reason::Forbidden) => None,
                 shape => Some(shape?.into()),

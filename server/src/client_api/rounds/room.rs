@@ -11,7 +11,7 @@ use crate::{
     error::ApiError,
     ids::{ClusterTime, RoundId},
     node::Member,
-    state::{Rejection, Round, State},
+    state::{Command, Rejection, Round, State},
 };
 
 /// How long a chunk of a stream may wait for its round's key index. Its upload would be dropped after a minute without one.
@@ -46,7 +46,13 @@ pub(super) async fn check_charge(member: &Member, header: &Header, chunks: &[Chu
     }
     // A leader that has been replaced must not judge by its own state.
     member.read_index().await?;
-    check()
+    let checked = check();
+    if matches!(checked, Err(ApiError::GrantBudgetExceeded { .. })) {
+        // The upload cannot be finished, and its earlier chunks would keep using the quota.
+        let Header { uid, worker, upload } = header.clone();
+        member.propose(Command::AbortPublication { uid, worker, upload, idle_since: ClusterTime(u64::MAX) }).await?;
+    }
+    checked
 }
 
 fn check_increase(member: &Member, state: &State, header: &Header, chunks: &[ChunkSize]) -> Result<(), ApiError> {

@@ -79,7 +79,13 @@ impl State {
             return Ok(Decision::only(Ok(Reply::Chunk { next_sequence: chunk.sequence.saturating_add(1) })));
         }
         let (staged, stored) =
-            round.stage(&chunk, limits, Conditions { now, may_grow: self.may_grow(round) }, reader)?;
+            match round.stage(&chunk, limits, Conditions { now, may_grow: self.may_grow(round) }, reader) {
+                // This upload cannot be finished, and its earlier chunks would keep the other workers out.
+                Err(rejection @ Rejection::ContentExceedsCeiling { .. }) => {
+                    return Ok(Decision { reply: Err(rejection), update: round.unstage(chunk.worker) });
+                }
+                staged => staged?,
+            };
         let reply = Ok(Reply::Chunk { next_sequence: staged.next_sequence });
         let publication = Some(Publication::Staged(staged));
         let update = stored.map(|stored| Update { uid, worker: chunk.worker, publication, chunk: Some(stored) });

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use silhouette_client::{Mode, RoundSpec};
-use silhouette_harness::{node::Node, rounds::check_answers};
+use silhouette_harness::{node::Node, rounds::check_answers, waiting::eventually};
 
 use super::{
     Content, checked, counterpart, frequent_checks, is_table, original, paths, reported, start_copy, while_paused,
@@ -48,6 +48,12 @@ async fn try_damage(original: &Node, content: &Content, path: &Path, damage: Dam
     let mut cluster = start_copy(original, frequent_checks()).await?;
     let (client, spec) = (cluster.client_of(0)?, RoundSpec::for_workers(1).max_pairs(1));
     client.start_round("before", &spec).await?;
+    // A single node can repair a table only once it has loaded it, which its first check does.
+    eventually("the table is cached", async || {
+        ensure!(cluster.node(0).metric("silhouette_cache_bytes").await? > 0.0, "the cache is empty");
+        Ok(())
+    })
+    .await?;
     while_paused(cluster.node_mut(0), |node| damage.apply(&counterpart(node, path)?))?;
     let node = cluster.node(0);
     if Path::new("db").starts_with(path) {

@@ -44,7 +44,7 @@ pub use sections::{
 };
 pub use silhouette_db::advice_for_silhouette_db;
 
-use crate::process::Allowance;
+use crate::{memory_shares::MemoryShares, process::Allowance};
 
 /// An address to listen on, and the one to advertise.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,6 +118,10 @@ impl Settings {
             configuration,
             origins,
         })
+    }
+
+    pub(crate) fn memory_shares(&self) -> MemoryShares {
+        MemoryShares { budget_bytes: self.memory_budget_bytes }
     }
 
     /// The configuration as YAML, with the source of each value. It contains no secrets.

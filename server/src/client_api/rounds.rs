@@ -3,6 +3,7 @@
 mod admission;
 mod batch;
 mod comparison;
+mod index_turns;
 mod manifest;
 mod migration;
 mod publish;
@@ -51,7 +52,8 @@ pub struct RoundsService {
 impl RoundsService {
     pub fn new(node: NodeHandle) -> Self {
         let forwarder = Arc::new(Forwarder::new(&node));
-        Self { node, forwarder, starts: Starts::new() }
+        let starts = Starts::new(node.settings().memory_shares());
+        Self { node, forwarder, starts }
     }
 
     /// The caller of a request about this round. Fails if its role may not call the method.

@@ -16,6 +16,7 @@ use raft::prelude::{Entry, HardState, SnapshotMetadata};
 use super::{
     Network, backpressure,
     handle::{fence_unless_alone, is_only_voter},
+    index_cache::IndexCache,
     log::{command_id, decode_change, decode_command},
     membership::raft_configuration,
     messages::{CommittedEntry, Input, Inputs, Progress, Shared, Task, TaskQueue},
@@ -36,6 +37,7 @@ pub(super) struct ApplyThread {
     applied: SnapshotMetadata,
     /// What was last given to the network.
     roster: Roster,
+    indexes: IndexCache,
 }
 
 /// The result for a call, to be sent once the batch of its entry has been written.
@@ -47,8 +49,10 @@ impl ApplyThread {
         network: Arc<dyn Network>,
         inputs: Inputs,
         applied: SnapshotMetadata,
+        index_bytes: u64,
     ) -> Self {
-        let mut thread = Self { shared, network, inputs, applied, roster: Roster::default() };
+        let mut thread =
+            Self { shared, network, inputs, applied, roster: Roster::default(), indexes: IndexCache::new(index_bytes) };
         // Before any peer's request is checked.
         thread.update_peers();
         thread
@@ -137,11 +141,7 @@ impl ApplyThread {
         changed.save(&state, &mut batch)?;
         batch.write(&state, &self.applied)?;
         shared.ready_rounds.update(&state, changed.whole.iter().copied());
-        changed
-            .whole
-            .iter()
-            .filter(|uid| state.index_bytes(**uid).is_none())
-            .for_each(|uid| shared.indexes.forget(*uid));
+        changed.whole.iter().filter(|uid| state.index_bytes(**uid).is_none()).for_each(|uid| self.indexes.forget(*uid));
         if changed.has_revoked {
             shared.revoked.send_replace(Arc::clone(state.revoked()));
         }
@@ -172,12 +172,12 @@ impl ApplyThread {
     /// Applies one command. `unwritten` are the chunks that earlier entries of the batch have stored. The batch cannot be written
     /// first, since the applied index is already this entry's.
     fn apply_command(
-        &self,
+        &mut self,
         index: LogIndex,
         entry: state::Entry,
         unwritten: &BTreeMap<ChunkKey, Bytes>,
     ) -> Result<ApplyResult, StorageError> {
-        let Shared { store, state, member, indexing, indexes, .. } = &*self.shared;
+        let Shared { store, state, member, indexing, index_misses, .. } = &*self.shared;
         let (round, begun, mut reader) = (entry.command.indexed_round(), Instant::now(), TolerantReader::of(store));
         let is_evicted = |uid| state.read().index_bytes(uid).is_none();
         let (was_evicted, mut has_read) = (round.is_some_and(is_evicted), false);
@@ -189,7 +189,7 @@ impl ApplyThread {
         });
         indexing.store(false, Ordering::Relaxed);
         if was_evicted && has_read {
-            indexes.misses.add(begun.elapsed());
+            index_misses.add(begun.elapsed());
         }
         // Without its chunks, this member may decide otherwise than the others. So it stops or is fenced before anyone learns how.
         if let Some(damage) = reader.finish(prepared.damage())? {
@@ -200,9 +200,9 @@ impl ApplyThread {
             let state = state.read();
             match state.index_bytes(uid) {
                 Some(bytes) => {
-                    indexes.record_use(uid, bytes, Instant::now()).into_iter().for_each(|uid| state.evict_index(uid));
+                    self.indexes.record_use(uid, bytes).into_iter().for_each(|uid| state.evict_index(uid));
                 }
-                None => indexes.forget(uid),
+                None => self.indexes.forget(uid),
             }
         }
         Ok(applied.finish())
@@ -251,7 +251,7 @@ impl ApplyThread {
             previous
         };
         self.shared.installing.store(false, Ordering::SeqCst);
-        self.shared.indexes.clear();
+        self.indexes.clear();
         if destroyed {
             self.shared.keys_destroyed.send_modify(|count| *count += 1);
         }

@@ -26,7 +26,7 @@ use crate::{
     cache_misses::Misses,
     error::{ApiError, RoundName},
     ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid},
-    state::{ChunkKey, Command, Entry, MembershipChange, Reply, RevokedEntries, Round, State},
+    state::{ChunkKey, Command, Entry, MembershipChange, Reply, RevokedEntries, State},
     storage::{Fault, StorageError, Store, fence::Fence},
     transport::Transport,
 };
@@ -493,15 +493,9 @@ impl Consensus {
         Err(ProposeError::DiskFull { members: voters.filter(|voter| !has_room(*voter)).collect() })
     }
 
-    /// Waits until there is room for the key index of a round that is about to get a chunk, but at most for `time_limit`.
-    pub(crate) async fn wait_for_index(&self, uid: RoundUid, time_limit: Duration) {
-        let bytes = self.state().live_round(uid).map_or(0, Round::expected_index_bytes);
-        self.inner.shared.indexes.wait_for_room(uid, bytes, time_limit).await;
-    }
-
     /// How often an evicted key index had to be built again.
     pub(crate) fn index_misses(&self) -> Misses {
-        self.inner.shared.indexes.misses.get()
+        self.inner.shared.index_misses.get()
     }
 
     fn not_leader(&self) -> ProposeError {

@@ -19,13 +19,13 @@ use super::{
     AppliedCounts, RaftStatus,
     backpressure::Backlog,
     clock::LeaderClock,
-    index_cache::IndexCache,
     ready_rounds::ReadyRounds,
     round_signals::RoundSignals,
     snapshots::{FetchedSnapshot, Snapshots},
     waiting::{Call, PendingCalls, ReadCall},
 };
 use crate::{
+    cache_misses::MissCounter,
     error::ApiError,
     ids::{LogIndex, MemberId, ProposalId, RoundUid},
     state::{ChunkKey, Command, MembershipChange, Rejection, RevokedEntries, State},
@@ -53,7 +53,8 @@ pub(super) struct Shared {
     pub(super) installing: AtomicBool,
     /// Set while the apply thread works on key indexes, which takes seconds in a large round.
     pub(super) indexing: AtomicBool,
-    pub(super) indexes: IndexCache,
+    /// How often an evicted key index had to be built again.
+    pub(super) index_misses: MissCounter,
     /// Cancelled once the raft thread has ended: nothing more will be applied.
     pub(super) stopped: CancellationToken,
 }

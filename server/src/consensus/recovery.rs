@@ -55,7 +55,8 @@ fn found(
     let shared = Arc::new(Shared::new(member, Arc::clone(store), state, applied_index, settings));
     // No raft thread listens to its progress.
     let (inputs, _) = mpsc::channel();
-    let mut apply_thread = ApplyThread::new(Arc::clone(&shared), Arc::new(NoNetwork), inputs, applied);
+    let mut apply_thread =
+        ApplyThread::new(Arc::clone(&shared), Arc::new(NoNetwork), inputs, applied, settings.index_bytes);
     let (mut next, end) = (applied_index.0 + 1, store.log().last_index().0 + 1);
     while next < end {
         let entries = store.log().entries(LogIndex(next), LogIndex(end), settings.committed_bytes)?;

@@ -29,7 +29,6 @@ use super::{
     backpressure::{Backlog, ByteBudget},
     clock::LeaderClock,
     handle::{HandleState, INBOUND_BYTES, fence_unless_alone, is_only_voter},
-    index_cache::IndexCache,
     log::{ProposalIds, RaftStorage},
     messages::{Input, Inputs, Shared},
     raft_logger,
@@ -39,6 +38,7 @@ use super::{
     waiting::{PendingCalls, Reads},
 };
 use crate::{
+    cache_misses::MissCounter,
     ids::{ClusterId, LogIndex, MemberId},
     state::{Limits, MemberRecord, State},
     storage::{Fault, Identity, StorageError, Store, StoredState},
@@ -156,7 +156,7 @@ impl Shared {
             keys_destroyed: watch::Sender::new(0),
             installing: AtomicBool::new(false),
             indexing: AtomicBool::new(false),
-            indexes: IndexCache::new(settings.index_bytes),
+            index_misses: MissCounter::default(),
             stopped: CancellationToken::new(),
         }
     }
@@ -225,7 +225,8 @@ fn start_threads(
     let reported = inputs.clone();
     network.on_refused(Arc::new(move |member| drop(reported.send(Input::Gone(member)))));
     let (tasks, task_queue) = mpsc::channel();
-    let apply = ApplyThread::new(Arc::clone(&shared), Arc::clone(&network), inputs.clone(), applied);
+    let apply =
+        ApplyThread::new(Arc::clone(&shared), Arc::clone(&network), inputs.clone(), applied, settings.index_bytes);
     let reads = Reads::new(ids.process(), settings.tick * 2, settings.read_timeout);
     let raft = RaftThread {
         shared: Arc::clone(&shared),

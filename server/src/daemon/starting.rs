@@ -15,7 +15,6 @@ use crate::{
     encoding::{EncodingSettings, Encodings},
     error::ApiError,
     ids::{ClusterId, InstanceId, MemberId},
-    memory_shares::MemoryShares,
     node::{Lifecycle, Member, NodeHandle},
     state::{LATEST_VERSION, MemberRecord, MemberState, Rejection},
     storage::{Identity, StorageError, Store},
@@ -168,7 +167,7 @@ impl NodeHandle {
         let transport = Transport::new(cluster.clone(), id, instance, self.advertised().peer, settings);
         let settings = RaftSettings {
             apply_lag: self.settings().configuration.readiness.apply_lag,
-            index_bytes: self.memory_shares().index_bytes(),
+            index_bytes: self.settings().memory_shares().index_bytes(),
             ..raft.settings()
         };
         let objection = if is_given_up(&store, &cluster, id, &transport).await? {
@@ -234,15 +233,11 @@ impl NodeHandle {
         block_in_place(|| destroy_secrets(&store));
     }
 
-    fn memory_shares(&self) -> MemoryShares {
-        MemoryShares { budget_bytes: self.settings().memory_budget_bytes }
-    }
-
     fn encoding_settings(&self) -> EncodingSettings {
         let metrics = Arc::clone(self.metrics());
         EncodingSettings {
             threads: self.settings().encoding_threads,
-            memory: self.memory_shares(),
+            memory: self.settings().memory_shares(),
             part_bytes: self.settings().configuration.retrieval.part_bytes,
             rehash_interval: self.settings().configuration.encoding.rehash_interval,
             observe_encode: {

@@ -11,8 +11,9 @@ use silhouette_proto::{
 use super::{
     admission::{UploadMode, UploadTarget, begin},
     comparison::CommitOutcome,
+    index_turns::BATCH_WAIT,
     publish::{append_command, check_chunk, check_published_meanwhile, commit_command, encoded, finish_commit, seeds},
-    room::{BATCH_WAIT, ChunkSize, check_charge},
+    room::{ChunkSize, check_charge},
     start::{Confirmation, Starts},
 };
 use crate::{
@@ -97,8 +98,9 @@ async fn publish_chunks(
         (0..).zip(chunks.iter().cloned()).map(|(sequence, chunk)| EncodedChunk { sequence, chunk }).collect();
     // All pairs are checked before any is proposed.
     let pairs = numbered.iter().map(|chunk| check_chunk(target, chunk)).sum::<Result<_, _>>()?;
-    if target.mode == UploadMode::Publishing && pairs > 0 {
-        member.consensus.wait_for_index(header.uid, BATCH_WAIT).await;
+    let adds_pairs = target.mode == UploadMode::Publishing && pairs > 0;
+    let _turn = if adds_pairs { starts.index_turns.wait(member, header.uid, BATCH_WAIT).await } else { None };
+    if adds_pairs {
         check_charge(member, header, &[ChunkSize::new(0, chunks, pairs)]).await?;
     }
     let chunks_digest = Some(Digest(chunks_digest(chunks)));

@@ -33,7 +33,8 @@ use super::{
     ResponseStream,
     admission::{UploadMode, UploadTarget, admit, begin},
     comparison::{CommitOutcome, compare},
-    room::{ChunkSize, STREAM_WAIT, check_charge},
+    index_turns::STREAM_WAIT,
+    room::{ChunkSize, check_charge},
     start::Starts,
     upload::{Arrival, StreamEnd, UploadState},
 };
@@ -256,7 +257,7 @@ impl PublishStream {
         let (member, starts, header) = (self.member.clone(), self.starts.clone(), self.header.clone());
         let sizes = self.sizes.clone();
         async move {
-            member.consensus.wait_for_index(header.uid, STREAM_WAIT).await;
+            let turn = starts.index_turns.wait(&member, header.uid, STREAM_WAIT).await;
             check_charge(&member, &header, &sizes).await?;
             let may_grow = |state: &State| state.live_round(header.uid).is_some_and(|round| state.may_grow(round));
             if may_grow(&member.consensus.state()) {
@@ -264,7 +265,11 @@ impl PublishStream {
                 return Ok(ready(starts.propose_pairs(&member, header.uid, append).await).boxed());
             }
             let submitted = member.consensus.submit(append).await.map_err(|error| member.api_error(error))?;
-            Ok(async move { submitted.outcome().await.map_err(|error| member.api_error(error)) }.boxed())
+            let outcome = async move {
+                let _turn = turn;
+                submitted.outcome().await.map_err(|error| member.api_error(error))
+            };
+            Ok(outcome.boxed())
         }
         .boxed()
     }

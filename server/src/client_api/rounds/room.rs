@@ -1,7 +1,5 @@
 //! Whether the disks and a team's quota have room for a round's charge, and if not, whether other rounds are about to make some.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use silhouette_proto::charged_bytes;
 
@@ -13,12 +11,6 @@ use crate::{
     node::Member,
     state::{Command, Rejection, Round, State},
 };
-
-/// How long a chunk of a stream may wait for its round's key index. Its upload would be dropped after a minute without one.
-pub(super) const STREAM_WAIT: Duration = Duration::from_secs(15);
-
-/// How long a batch may wait. Clients abandon an attempt after five seconds.
-pub(super) const BATCH_WAIT: Duration = Duration::from_secs(2);
 
 /// A chunk that is about to be proposed.
 #[derive(Debug, Clone, Copy)]

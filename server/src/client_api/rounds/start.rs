@@ -12,6 +12,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tracing::Instrument as _;
 
 use super::{
+    index_turns::IndexTurns,
     migration::WaitingToGrow,
     room::{are_bytes_coming, check_disks, finishing_rivals, is_rival, now},
 };
@@ -20,6 +21,7 @@ use crate::{
     client_api::{random, unexpected, validate::StartRequest},
     error::ApiError,
     ids::{ClusterTime, RoundId, RoundUid},
+    memory_shares::MemoryShares,
     node::Member,
     state::{Command, Rejection, Reply, Round, RoundSpec, SOON_MS, State},
     telemetry::record_round,
@@ -35,6 +37,7 @@ pub(super) struct Starts {
     by_id: Arc<[Arc<Mutex<()>>; QUEUES]>,
     /// A share is checked before the start is proposed, so each such start has to see all earlier ones.
     with_share: Arc<Mutex<()>>,
+    pub(super) index_turns: Arc<IndexTurns>,
     pub(super) waiting_to_grow: Arc<WaitingToGrow>,
 }
 
@@ -55,10 +58,11 @@ enum Decision {
 }
 
 impl Starts {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(memory: MemoryShares) -> Self {
         Self {
             by_id: Arc::new(array::from_fn(|_| Arc::default())),
             with_share: Arc::default(),
+            index_turns: Arc::new(IndexTurns::new(memory.index_bytes())),
             waiting_to_grow: Arc::default(),
         }
     }

@@ -187,7 +187,7 @@ pub enum Rejection {
     /// A new round would not fit on a node even when it is alone there.
     #[error(
         "round {id} could need {} of memory, but a node has only {} for a round, beside the lists in service; give the \
-         smallest node more memory, delete a list, or ask for fewer pairs or for shorter keys and values",
+         smallest node more memory, or ask for fewer pairs or for shorter keys and values",
         MemorySize::Needed(*bytes),
         MemorySize::Available(*ceiling)
     )]

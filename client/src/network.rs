@@ -1,6 +1,7 @@
 //! Sends calls to a node that can serve them, with connections, retries, redirection and discovery of members.
 
 mod address;
+mod call_queue;
 mod connection;
 mod directory;
 mod endpoint_selector;
@@ -18,6 +19,7 @@ mod web;
 use std::{future::Future, sync::Arc, time::Duration};
 
 pub use address::Address;
+use call_queue::CallQueue;
 pub(crate) use connection::Connection;
 use directory::Directory;
 pub(crate) use endpoint_selector::Backoff;
@@ -34,7 +36,10 @@ use silhouette_proto::v1::{
 };
 #[cfg(not(test))]
 pub(crate) use silhouette_tls::Dialer;
-use tokio::time::{Instant, timeout};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, timeout},
+};
 use tonic::{Response, Status};
 pub(crate) use web::Web;
 
@@ -130,6 +135,11 @@ pub(crate) struct Network {
     settings: Settings,
     pub(crate) pace: Pace,
     pending: PendingCalls,
+    /// Uploads can take minutes, so other changes do not queue behind them.
+    changes: CallQueue,
+    uploads: CallQueue,
+    /// The publications of a burst share one search. Otherwise they would use up the nodes' limit on administrators' calls.
+    finding_leader: Mutex<()>,
     pub(crate) warnings: Warnings,
 }
 
@@ -141,6 +151,9 @@ impl Network {
             settings,
             pace: Pace::default(),
             pending: PendingCalls::default(),
+            changes: CallQueue::default(),
+            uploads: CallQueue::default(),
+            finding_leader: Mutex::default(),
             warnings: Warnings::default(),
         }
     }
@@ -311,6 +324,20 @@ impl Network {
     pub(crate) async fn ensure_discovered(self: &Arc<Self>, route: Route) {
         if self.settings.discover_members && self.directory.may_learn_members() {
             self.discover_at(self.directory.reachable(Instant::now()), LISTING.on(route)).await;
+        }
+    }
+
+    /// Discovers the leader unless it is known. That only saves a detour, so it does not wait long for nodes that do not respond.
+    pub(crate) async fn find_leader(self: &Arc<Self>) {
+        let is_unknown = || self.settings.discover_members && self.directory.leader().is_none();
+        let finding = async {
+            let _turn = self.finding_leader.lock().await;
+            if is_unknown() {
+                Box::pin(self.discover()).await;
+            }
+        };
+        if is_unknown() {
+            timeout(self.settings.connect_timeout, finding).await.ok();
         }
     }
 

@@ -13,7 +13,6 @@ use std::{
 pub(crate) use chunks::Chunks;
 use silhouette_proto::v1::{self, EncodedBatch, PublishBatchRequest, encoded_batch};
 use stream::Upload;
-use tokio::time::timeout;
 
 use crate::{
     Client, Error, Progress, Reason, RoundSpec, RoundUid,
@@ -69,10 +68,7 @@ impl<'a> Publish<'a> {
         let (pairs, total) = (self.chunks.pairs(), self.chunks.bytes_before(self.chunks.len()));
         (self.observe)(Progress { done: 0, total });
         let mut attempts = RetryingCall::anywhere(&network, Call::changes("publishing"), network.settings().timeout);
-        if network.settings().discover_members && network.directory().leader().is_none() {
-            // Finding the leader first only saves a detour, so do not wait long for nodes that do not respond.
-            let _ = timeout(network.settings().connect_timeout, Box::pin(network.discover())).await;
-        }
+        network.find_leader().await;
         network.refresh_if_due();
         let id = request::random_bytes()?;
         let (round, v1::Published { already, unchecked }) =
@@ -82,7 +78,7 @@ impl<'a> Publish<'a> {
                 // Boxed, so that the future of a small publication stays small.
                 let round = Box::pin(self.round(&mut attempts)).await?;
                 let upload = Upload::new(network, round, self.worker.clone(), id, self.chunks);
-                (round, Box::pin(upload.run(attempts, &mut self.observe)).await?)
+                (round, Box::pin(upload.run(attempts.into_upload(), &mut self.observe)).await?)
             };
         if unchecked {
             return Err(not_compared(&self.worker));

@@ -17,7 +17,8 @@ use tokio::{
 };
 
 use crate::{
-    Agreement, Client, Error, Phase, Round, RoundUid, request::with_request_id, retrieval::download_when_ready,
+    Agreement, Client, Error, Phase, Reason, Round, RoundUid, Watch, request::with_request_id,
+    retrieval::download_when_ready,
 };
 
 /// The first and the longest pause between two reminders. A log should show a late worker soon, but stay short if the
@@ -143,21 +144,32 @@ impl Status {
         }
         let mut watch =
             if observes_workers { client.watch(self.uid) } else { client.watch(self.uid).without_workers() };
-        while let Some(change) = watch.next().await? {
-            observe(&change.round);
-            match change.round.phase {
-                _ if change.deleted => {}
-                Phase::Ready => return Ok(change.round),
+        while let Some((round, is_deleted)) = self.next_state(&mut watch).await? {
+            observe(&round);
+            match round.phase {
+                _ if is_deleted => {}
+                Phase::Ready => return Ok(round),
                 Phase::Failed => {
-                    let why = change.round.failure.unwrap_or_else(|| "no reason given".to_owned());
-                    return Err(Error::RoundFailed { round: change.round.id, why, request: None });
+                    let why = round.failure.unwrap_or_else(|| "no reason given".to_owned());
+                    return Err(Error::RoundFailed { round: round.id, why, request: None });
                 }
                 Phase::Open | Phase::Sealed | Phase::Expired => {}
             }
-            *self.latest.lock() = Some(change.round);
+            *self.latest.lock() = Some(round);
         }
         let round = self.latest.lock().take().map_or_default(|round| round.id);
         Err(Error::RoundGone { round, request: None })
+    }
+
+    /// The round after its next change, and whether it was deleted. A cluster admits more workers than watches, so a wait that has found
+    /// none free until its timeout asks for the round instead, and then tries again.
+    async fn next_state(&self, watch: &mut Watch) -> Result<Option<(Round, bool)>, Error> {
+        match watch.next().await {
+            Err(error) if error.known_reason() == Some(Reason::TooManyWatches) => {
+                Ok(Some((Box::pin(self.client.get_round(self.uid)).await?, false)))
+            }
+            change => Ok(change?.map(|change| (change.round, change.deleted))),
+        }
     }
 
     /// Only the clock and the round's public state decide when this asks a node, so it reveals nothing about the caller.
@@ -176,7 +188,9 @@ impl Status {
     async fn timed_out(&self, after: Duration) -> Error {
         let cause = self.describe_late_workers().await.or_else(|| {
             let latest = self.latest.lock();
-            latest.as_ref().map(|round| format!("the nodes are still encoding {}", round.id))
+            latest.as_ref().map(|round| {
+                format!("{} is not encoded yet; the cluster's status shows whether nodes lack memory for it", round.id)
+            })
         });
         Error::TimedOut { what: "waiting for the round", after, cause, request: None }
     }

@@ -113,7 +113,8 @@ impl Watch {
         let (refresh, time_limit) = (self.network.settings().watch_refresh, self.network.settings().attempt_timeout);
         while !self.ended {
             let Some(mut open) = self.stream.take() else {
-                self.stream = Some(self.open().await?);
+                // After an error, the next call has the whole timeout again.
+                self.stream = Some(self.open().await.inspect_err(|_| self.attempts = None)?);
                 continue;
             };
             let message = async {

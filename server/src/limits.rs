@@ -170,7 +170,7 @@ impl CallLimits {
         }
         if let Some(client) = client.filter(|_| class != Class::Administration) {
             self.count_request(client, &self.rates)?;
-            permits.of_connection = Some(client.calls.take()?);
+            permits.of_connection = Some(if class == Class::Watch { &client.watches } else { &client.calls }.take()?);
         }
         permits.permit = Some(self.concurrency(class).take()?);
         Ok(permits)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::{TryStreamExt as _, future::try_join_all, stream::FuturesUnordered};
-use silhouette_client::{ClientBuilder, Error, Refusal, RoundSpec};
+use silhouette_client::{ClientBuilder, Error, Refusal, Round, RoundSpec};
 use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
@@ -13,7 +13,11 @@ use silhouette_harness::{
     waiting::{TIME_LIMIT, eventually},
     wire,
 };
-use tokio::io::{AsyncBufReadExt as _, BufReader};
+use silhouette_tests::system::places;
+use tokio::{
+    io::{AsyncBufReadExt as _, BufReader},
+    sync::Notify,
+};
 use tonic_types::StatusExt as _;
 
 const WORKERS: u32 = 3;
@@ -82,6 +86,50 @@ async fn a_burst_of_150_rounds_without_flags_passes_through_the_memory_of_a_defa
     cluster.client()?.start_and_publish("moving", &small(), "w0", [("key", "1")]).await?;
     let refusal = refusal_of(&cluster, &large_spec(1).values_up_to(1_000)).await?;
     assert_eq!((refusal.reason(), refusal.retry_after()), ("MEMORY_BUDGET_EXCEEDED", None));
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_client_waits_for_hundreds_of_rounds_and_publishes_to_all_without_a_refusal() -> Result<()> {
+    /// More than the other calls that one connection may have.
+    const ROUNDS: u32 = 300;
+    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let client = cluster.client_builder().timeout(TIME_LIMIT).attempt_timeout(TIME_LIMIT).build()?;
+    let (node, spec) = (cluster.node(0), RoundSpec::for_workers(1).max_pairs(1).plain());
+    let rounds = try_join_all((0..ROUNDS).map(|round| client.start_round(format!("round-{round}"), &spec))).await?;
+    let waiting = async { Ok(try_join_all(rounds.iter().map(|round| client.wait(round.uid).into_future())).await?) };
+    let publishing = async {
+        eventually("all rounds are watched", async || {
+            let watches = places::in_use(node, "limits.watches").await?;
+            ensure!(watches == u64::from(ROUNDS), "there are {watches} watches");
+            Ok(())
+        })
+        .await?;
+        let publish = |round: &Round| client.publish(round.uid, "w0", [("key", "1")]).into_future();
+        anyhow::Ok(try_join_all(rounds.iter().map(publish)).await?)
+    };
+    tokio::try_join!(waiting, publishing)?;
+    let refusals = node.metric_with("grpc_server_handled_total", &[r#"grpc_code="ResourceExhausted""#]).await?;
+    ensure!(refusals < 1.0, "{refusals} calls were refused");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wait_that_finds_no_free_watch_still_sees_its_round_become_ready() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times().number("limits.watches", 1)).await?;
+    let client = cluster.client()?;
+    let mut occupying = client.watch(client.start_round("abandoned", &small()).await?.uid);
+    occupying.next().await?;
+    let uid = client.start_round("awaited", &RoundSpec::for_workers(1)).await?.uid;
+
+    let (waiting, polls) = (cluster.client_builder().timeout(Duration::from_secs(3)).build()?, Notify::new());
+    let publishing = async {
+        polls.notified().await;
+        client.publish(uid, "w0", [("key", "1")]).await
+    };
+    tokio::try_join!(waiting.wait(uid).on_progress(|_| polls.notify_one()).into_future(), publishing)?;
     cluster.passed();
     Ok(())
 }

@@ -4,12 +4,14 @@ use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
 use tokio::{
     select,
+    sync::OwnedSemaphorePermit,
     time::{Instant, sleep, timeout},
 };
 use tonic::{Response, Status, Streaming};
 
 use super::{
     Address, Call, Connection, Failure, Link, Network,
+    call_queue::CallQueue,
     endpoint_selector::{Backoff, EndpointSelector, Step},
     failure::AttemptErrors,
     hedging::Reply,
@@ -38,6 +40,10 @@ pub(crate) struct RetryingCall {
     selector: EndpointSelector,
     errors: AttemptErrors,
     pending: PendingCall,
+    /// Whether it is a publication's stream, which has a queue of its own.
+    is_upload: bool,
+    /// A change holds it during its attempts, but not while it pauses: it may be waiting for a call that is queued behind it.
+    permit: Option<OwnedSemaphorePermit>,
     time_limit: Duration,
     since: Instant,
     /// The time that is allowed for the call's bytes. It doubles after each attempt without an answer, as the link may be slower
@@ -75,6 +81,8 @@ impl RetryingCall {
             selector,
             errors: AttemptErrors::default(),
             pending: network.pending.entry(),
+            is_upload: false,
+            permit: None,
             time_limit: time_limit.saturating_add(call.computing_time),
             since: Instant::now(),
             transfer_time: network.pace.transfer_time(call.bytes),
@@ -91,6 +99,11 @@ impl RetryingCall {
             self.errors.add(String::new(), Failure::Refused(refusal));
         }
         self
+    }
+
+    /// The same call, which goes on as a publication's stream.
+    pub(crate) fn into_upload(self) -> Self {
+        Self { is_upload: true, permit: None, ..self }
     }
 
     /// Makes a unary call, and retries it until it is answered, refused or timed out.
@@ -152,6 +165,7 @@ impl RetryingCall {
         match outcome {
             Ok(reply) => {
                 self.pending.end();
+                self.queue().inspect(|queue| queue.note_progress());
                 self.network.directory().answered(&reply.link.address);
                 reply.link.note_answer(reply.sent);
                 self.network.pace.note_answer();
@@ -241,7 +255,7 @@ impl RetryingCall {
     /// The next node to ask, after a pause if one is due.
     pub(crate) async fn next_address(&mut self) -> Result<Address, Error> {
         loop {
-            if !self.has_time_after(Duration::ZERO) {
+            if !self.take_permit().await || !self.has_time_after(Duration::ZERO) {
                 return Err(self.conclude());
             }
             let candidates = match &self.only {
@@ -260,11 +274,26 @@ impl RetryingCall {
                     if !self.has_time_after(pause) || self.misses_deadline_after(pause) {
                         return Err(self.conclude());
                     }
+                    self.permit = None;
                     self.network.refresh_if_due();
                     sleep(pause).await;
                 }
             }
         }
+    }
+
+    /// The queue that the call goes through, if it is a change.
+    fn queue(&self) -> Option<&CallQueue> {
+        self.call.changes.then_some(if self.is_upload { &self.network.uploads } else { &self.network.changes })
+    }
+
+    /// Waits for the call's turn in its queue. Returns false if it has timed out there.
+    async fn take_permit(&mut self) -> bool {
+        let Some(queue) = self.queue().filter(|_| self.permit.is_none()) else { return true };
+        let Some((permit, moving_time)) = queue.acquire(self.left()).await else { return false };
+        self.permit = Some(permit);
+        self.since += moving_time;
+        true
     }
 
     /// Records a failed attempt. Returns an error if the call cannot be retried.
@@ -356,7 +385,7 @@ impl RetryingCall {
                 if !std::mem::replace(&mut self.has_lacked_room, true) {
                     tracing::info!(call = self.call.what, cause = %failure, "waiting for room in the cluster");
                 }
-                self.since = Instant::now();
+                self.restart_timeout();
                 self.selector.allow_pauses_of((self.time_limit / 4).min(LONGEST_PAUSE_FOR_ROOM));
                 self.pending.note(address, failure.to_string(), true);
             }
@@ -390,13 +419,18 @@ impl RetryingCall {
 
     /// Records progress: the call's timeout starts again.
     pub(crate) fn progressed(&mut self) {
-        self.since = Instant::now();
+        self.restart_timeout();
         self.selector.restart();
         self.selector.mark_cluster_exists();
         self.errors.progressed();
         self.pending.end();
         self.gone = None;
         self.has_lacked_room = false;
+    }
+
+    fn restart_timeout(&mut self) {
+        self.since = Instant::now();
+        self.queue().inspect(|queue| queue.note_progress());
     }
 
     /// How long one node may take to respond.

@@ -415,7 +415,8 @@ pub struct LimitsSection {
     /// Rate limit: the maximum number of calls per second from one IP address (`TOO_MANY_REQUESTS_OF_ADDRESS`). An IPv6
     /// /64 network counts as one address.
     pub requests_per_second_per_address: NonZeroU32,
-    /// Maximum concurrent calls on one connection, streams included (`TOO_MANY_CALLS_OF_CONNECTION`).
+    /// Maximum concurrent calls on one connection, streams included (`TOO_MANY_CALLS_OF_CONNECTION`). It may also have
+    /// four times as many watches.
     pub calls_per_connection: NonZeroU32,
     /// Maximum concurrent calls that no other limit covers (`TOO_MANY_CALLS`).
     pub calls: NonZeroU32,

@@ -119,6 +119,8 @@ pub enum NodeLimit {
     RequestsOfAddress,
     /// Concurrent calls on one connection.
     CallsOfConnection,
+    /// Concurrent watches on one connection.
+    WatchesOfConnection,
     /// Concurrent calls that no other limit covers.
     Calls,
     Publications,
@@ -141,11 +143,12 @@ pub enum NodeLimit {
 }
 
 impl NodeLimit {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Connections,
         Self::Requests,
         Self::RequestsOfAddress,
         Self::CallsOfConnection,
+        Self::WatchesOfConnection,
         Self::Calls,
         Self::Publications,
         Self::Watches,
@@ -164,7 +167,7 @@ impl NodeLimit {
             Self::Connections | Self::HealthChecks => "limits.connections",
             Self::Requests => "limits.requests_per_second",
             Self::RequestsOfAddress => "limits.requests_per_second_per_address",
-            Self::CallsOfConnection => "limits.calls_per_connection",
+            Self::CallsOfConnection | Self::WatchesOfConnection => "limits.calls_per_connection",
             Self::Calls => "limits.calls",
             Self::Publications => "limits.publications",
             Self::Watches => "limits.watches",
@@ -186,7 +189,7 @@ impl NodeLimit {
             Self::CallsOfConnection => Reason::TooManyCallsOfConnection,
             Self::Calls | Self::AnonymousCalls | Self::TransferBytes => Reason::TooManyCalls,
             Self::Publications => Reason::TooManyPublications,
-            Self::Watches | Self::PublicStreams => Reason::TooManyWatches,
+            Self::Watches | Self::WatchesOfConnection | Self::PublicStreams => Reason::TooManyWatches,
             Self::Downloads | Self::AnonymousDownloads => Reason::TooManyDownloads,
             Self::AdministrationCalls | Self::HealthChecks => Reason::TooManyAdministrationCalls,
         }
@@ -201,6 +204,7 @@ impl fmt::Display for NodeLimit {
             Self::Requests => "calls per second",
             Self::RequestsOfAddress => "calls per second from one address",
             Self::CallsOfConnection => "concurrent calls on one connection",
+            Self::WatchesOfConnection => "concurrent watches on one connection",
             Self::Calls => "concurrent calls",
             Self::Publications => "concurrent publications",
             Self::Watches => "concurrent watches",

@@ -39,6 +39,9 @@ use crate::{
 /// would fail again.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// A connection may have this many times as many watches as other calls. By default, that is one for each open round.
+const WATCHES_PER_CALL: u32 = 4;
+
 /// Minimum time between log lines about failed accepts, which can be very frequent.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -50,8 +53,8 @@ pub(crate) struct Acceptor<'a> {
     limit: Arc<SharedLimit>,
     /// Extra connections; only the client address has them.
     extra: Option<Arc<SharedLimit>>,
-    /// Maximum number of concurrent calls on each connection, if it is a client's.
-    calls: Option<u32>,
+    /// The limits for each connection, if it is a client's.
+    client_limits: Option<&'a LimitsSection>,
     /// Time limit for a connection to begin HTTP/2. For HTTP/1, the HTTP server enforces it.
     handshake: Option<Duration>,
     metrics: &'a Metrics,
@@ -59,12 +62,16 @@ pub(crate) struct Acceptor<'a> {
 
 impl<'a> Acceptor<'a> {
     /// Accepts connections to the client address.
-    pub(crate) fn for_clients(listener: TcpListener, section: &LimitsSection, metrics: &'a Metrics) -> Self {
+    pub(crate) fn for_clients(listener: TcpListener, section: &'a LimitsSection, metrics: &'a Metrics) -> Self {
         let connections = metrics.limits().connections(Port::Client);
         let extra = SharedLimit::new(NodeLimit::Connections, RESERVED_CONNECTIONS, connections);
         let acceptor = Self::new(listener, Port::Client, section.connections.get(), metrics);
-        let (calls, handshake) = (Some(section.calls_per_connection.get()), Some(section.handshake_timeout));
-        Self { extra: Some(extra), calls, handshake, ..acceptor }
+        Self {
+            extra: Some(extra),
+            client_limits: Some(section),
+            handshake: Some(section.handshake_timeout),
+            ..acceptor
+        }
     }
 
     /// Accepts connections to the peer address.
@@ -79,14 +86,14 @@ impl<'a> Acceptor<'a> {
     }
 
     /// Accepts connections to the address for browsers.
-    pub(crate) fn for_browsers(listener: TcpListener, section: &LimitsSection, metrics: &'a Metrics) -> Self {
+    pub(crate) fn for_browsers(listener: TcpListener, section: &'a LimitsSection, metrics: &'a Metrics) -> Self {
         let acceptor = Self::new(listener, Port::Web, section.web_connections.get(), metrics);
-        Self { calls: Some(section.calls_per_connection.get()), ..acceptor }
+        Self { client_limits: Some(section), ..acceptor }
     }
 
     fn new(listener: TcpListener, port: Port, limit: u32, metrics: &'a Metrics) -> Self {
         let limit = SharedLimit::new(NodeLimit::Connections, limit, metrics.limits().connections(port));
-        Self { listener, port, limit, extra: None, calls: None, handshake: None, metrics }
+        Self { listener, port, limit, extra: None, client_limits: None, handshake: None, metrics }
     }
 
     /// Serves each connection in a task of its own until `stop` completes. Then it accepts no more connections and
@@ -138,11 +145,7 @@ impl<'a> Acceptor<'a> {
         // Responses are small and frequent, so Nagle's algorithm would only delay them. If it cannot be turned off, the
         // node still works.
         stream.set_nodelay(true).ok();
-        let client = self.calls.map(|calls| {
-            // This gauge is not exported, since the number of calls per connection would distinguish clients.
-            let calls = ConcurrencyLimit::new(NodeLimit::CallsOfConnection, calls, Gauge::default());
-            Client { address, calls, is_extra }
-        });
+        let client = self.client_limits.map(|section| Client::new(address, section, is_extra));
         let connection = Connection::new(stream, client, permit);
         Some(match self.handshake {
             Some(time) => connection.with_preface_timeout(time),
@@ -168,8 +171,24 @@ pub(super) struct Client {
     pub(super) address: SocketAddr,
     /// The limit on calls over its connection.
     pub(super) calls: ConcurrencyLimit,
+    /// Its watches are counted apart. Otherwise they could shut out the publications that they are waiting for.
+    pub(super) watches: ConcurrencyLimit,
     /// Whether this is an extra connection, beyond the limit, which serves only calls that must always be answered.
     pub(super) is_extra: bool,
+}
+
+impl Client {
+    pub(super) fn new(address: SocketAddr, section: &LimitsSection, is_extra: bool) -> Self {
+        // These gauges are not exported, since the number of calls per connection would distinguish clients.
+        let limit = |limit, size| ConcurrencyLimit::new(limit, size, Gauge::default());
+        let calls = section.calls_per_connection.get();
+        Self {
+            address,
+            calls: limit(NodeLimit::CallsOfConnection, calls),
+            watches: limit(NodeLimit::WatchesOfConnection, calls.saturating_mul(WATCHES_PER_CALL)),
+            is_extra,
+        }
+    }
 }
 
 /// An accepted connection. It is cut off if the client sends nothing for too long at the beginning, which HTTP/2 itself

@@ -46,8 +46,8 @@ fn limits() -> CallLimits {
 }
 
 fn client(calls: u32, is_extra: bool) -> Client {
-    let calls = ConcurrencyLimit::new(NodeLimit::CallsOfConnection, calls, Gauge::default());
-    Client { address: "192.0.2.1:7".parse().expect("an address"), calls, is_extra }
+    let section = LimitsSection { calls_per_connection: NonZeroU32::new(calls).expect("it is not zero"), ..section() };
+    Client::new("192.0.2.1:7".parse().expect("an address"), &section, is_extra)
 }
 
 /// Makes as many calls as the limits allow, and returns the error of the next one.
@@ -95,6 +95,14 @@ fn each_connection_has_its_own_call_limit() {
 }
 
 #[test]
+fn the_watches_of_a_connection_leave_room_for_its_other_calls() {
+    let (limits, client) = (limits(), client(1, false));
+    let (watches, error) = fill(&limits, WATCH, Some(&client));
+    assert_eq!((watches.len(), error), (4, reached(NodeLimit::WatchesOfConnection, 4)));
+    assert_eq!(fill(&limits, PUBLISH, Some(&client)).0.len(), 1);
+}
+
+#[test]
 fn an_excess_connection_serves_only_administrators_and_members() {
     let limits = limits();
     let client = client(10, true);
@@ -108,7 +116,7 @@ fn an_excess_connection_serves_only_administrators_and_members() {
 fn forwarded_calls_are_exempt_from_limits() {
     let limits = limits();
     let client = client(1, false);
-    let _held = fill(&limits, PUBLISH, Some(&client));
+    let _held = [PUBLISH, WATCH].map(|path| fill(&limits, path, Some(&client)));
     for path in [START, PUBLISH, STATUS] {
         for _ in 0..20 {
             assert!(limits.acquire(path, &forwarded(), Some(&client)).is_ok(), "{path}");

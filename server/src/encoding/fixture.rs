@@ -34,7 +34,7 @@ pub(super) fn loader(files: EncodingFiles) -> Arc<Loader> {
 }
 
 /// Waits for a condition that is not part of the member's status.
-pub(crate) async fn until(what: &str, holds: impl Fn() -> bool) {
+pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let waiting = async {
         while !holds() {
             tokio::task::yield_now().await;

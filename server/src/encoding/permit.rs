@@ -39,6 +39,8 @@ pub(super) enum Permit {
         usage: Arc<Usage>,
         bytes: u64,
     },
+    /// For a table that has been cached, and therefore carries its claim itself.
+    OfCache,
 }
 
 impl Permit {
@@ -50,6 +52,7 @@ impl Permit {
                 usage.release(bytes.saturating_sub(kept));
                 *bytes = kept.min(*bytes);
             }
+            Self::OfCache => {}
         }
     }
 }

@@ -176,7 +176,7 @@ impl EncodingReconciler {
             self.eraser.start(&self.consensus, &self.loader.files);
             self.settle(&view, &work);
             replace(&due, work.reports);
-            let (small, large) = work.obtain.into_iter().partition(|missing| self.is_small(missing.uid));
+            let (small, large) = self.partition_by_size(work.obtain);
             replace(&small_missing, small);
             replace(&large_missing, large);
             if self.pause.is_none() {
@@ -252,7 +252,8 @@ impl EncodingReconciler {
         let oversized = view.rounds.iter().filter(|round| round.is_oversized && !work.keep_held.contains(&round.uid));
         let oversized: Vec<_> = oversized.map(|round| round.uid).collect();
         if oversized.len() > findings.oversized.len() {
-            tracing::warn!(rounds = oversized.len(), "this node has too little memory to encode some rounds");
+            let rounds = oversized.len();
+            tracing::warn!(rounds, "this node has too little memory to encode some rounds; its status names them");
         }
         findings.oversized = oversized;
         if let Some(lists) = lists.filter(|lists| *lists != findings.lists) {
@@ -262,10 +263,11 @@ impl EncodingReconciler {
         !findings.encoded.is_empty()
     }
 
-    /// Whether fetching a round is a small job.
-    fn is_small(&self, uid: RoundUid) -> bool {
+    /// Separates the rounds whose fetching is a small job from the others.
+    fn partition_by_size(&self, missing: Vec<MissingRound>) -> (Vec<MissingRound>, Vec<MissingRound>) {
         let state = self.consensus.state();
-        state.live_round(uid).is_none_or(|round| self.settings.memory.is_small(state.charge_of(round)))
+        let is_small = |round: &Round| self.settings.memory.is_small(state.charge_of(round));
+        missing.into_iter().partition(|missing| state.live_round(missing.uid).is_none_or(is_small))
     }
 
     /// Stops looking at the rounds for which nothing is left to do.
@@ -371,7 +373,11 @@ impl EncodingReconciler {
         match repair(check, &self.loader, &self.damages).await {
             Repair::Done => self.hold(HeldRound::clone(&held), None),
             Repair::Obtain => drop(self.release(held.uid)),
-            Repair::Later => {}
+            Repair::Store(table) => {
+                let Some(reseal) = self.consensus.state().live_round(held.uid).map(Round::reseal) else { return };
+                self.loader.registry.put(HeldRound::clone(&held), Some(Arc::clone(&table)));
+                self.unstored.add((held.uid, reseal), table, Permit::OfCache);
+            }
         }
     }
 
@@ -489,6 +495,7 @@ impl EncodingReconciler {
                 }
                 if is_held {
                     registry.mark_stored(uid);
+                    self.damages.record_repair(uid);
                 }
             }
             Err(error) => {

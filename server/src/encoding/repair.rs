@@ -4,18 +4,17 @@ use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
 
-use super::{DamagedPart, damage::DamageTracker, loader::Loader, rehash::IntegrityCheck};
+use super::{DamagedPart, LoadedRound, damage::DamageTracker, loader::Loader, rehash::IntegrityCheck};
 use crate::storage::StorageError;
 
 /// What has become of a damaged round.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Repair {
     /// Its files are intact, or were written again.
     Done,
     /// It is no longer held: its encoding has to be fetched, or its hint computed.
     Obtain,
-    /// It is still served from memory, and the next check tries again.
-    Later,
+    /// Its files could not be written. This table may be the last copy, so it must stay in memory until they are.
+    Store(Arc<LoadedRound>),
 }
 
 /// A table that has changed in memory is evicted. A damaged file is written again from memory that is intact, which works without
@@ -40,7 +39,7 @@ pub(super) async fn repair(check: IntegrityCheck, loader: &Loader, damages: &Dam
         return Repair::Done;
     }
     let (files, table) = (Arc::clone(&loader.files), table.upgrade().filter(|_| memory_is_intact));
-    let fallback = if table.is_some() { Repair::Later } else { Repair::Obtain };
+    let fallback = table.clone().map_or(Repair::Obtain, Repair::Store);
     let rewriting = spawn_blocking(move || {
         damaged.into_iter().try_for_each(|digest| files.set_aside(digest))?;
         let Some(table) = table else { return Ok(Repair::Obtain) };
@@ -54,6 +53,6 @@ pub(super) async fn repair(check: IntegrityCheck, loader: &Loader, damages: &Dam
             fallback
         }
         // The runtime is shutting down.
-        Err(_) => Repair::Later,
+        Err(_) => fallback,
     }
 }

@@ -45,10 +45,13 @@ impl UnstoredEncodings {
         self.rounds.get(&sealing).map(|(round, _)| Arc::clone(round))
     }
 
-    /// Drops the encodings that could not be stored, so that other jobs get their memory. Returns their rounds.
+    /// Drops the encodings that could not be stored, so that other jobs get their memory. Returns their rounds. A table that is to
+    /// replace its damaged file stays, since its pairs are gone.
     pub(super) fn drop_failed(&mut self) -> Vec<RoundUid> {
         let mut dropped = Vec::new();
-        for (sealing @ (uid, _), retry) in std::mem::take(&mut self.retries) {
+        let is_repair = |sealing: &SealingId| matches!(self.rounds.get(sealing), Some((_, Permit::OfCache)));
+        let failed: Vec<_> = self.retries.extract_if(.., |sealing, _| !is_repair(sealing)).collect();
+        for (sealing @ (uid, _), retry) in failed {
             if let Some((round, _)) = self.rounds.remove(&sealing) {
                 self.postponed.insert(uid, (file_bytes(&round) as u64, retry));
                 dropped.push(uid);

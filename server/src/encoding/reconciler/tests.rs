@@ -114,6 +114,42 @@ async fn a_damaged_round_is_no_longer_held_unless_memory_has_it_intact() {
 }
 
 #[tokio::test]
+async fn a_table_whose_damaged_file_cannot_be_replaced_stays_in_memory_until_it_can() {
+    let (node, mut reconciler) = reconciler().await;
+    node.consensus()
+        .propose(Command::StartRound { uid: UID, id: "r".parse().expect("an id"), spec: spec() })
+        .await
+        .expect("started");
+    let (directory, intact) = hold_stored(&mut reconciler, true).await;
+    let (held, loader) = (Arc::clone(&intact.held), Arc::clone(&reconciler.loader));
+    let obstacle = directory.path().join(held.files.hint.to_string());
+    fs::remove_file(&obstacle).and_then(|()| fs::create_dir(&obstacle)).expect("replaced");
+    reconciler.repair(IntegrityCheck { encoding_file_is_intact: false, ..intact }).await;
+    let store = async |reconciler: &mut EncodingReconciler| {
+        reconciler.unstored.start_writing(&[(UID, 0)], &loader.files, node.consensus().store().log());
+        assert!(reconciler.unstored.is_writing());
+        for (round, result) in reconciler.unstored.written().await {
+            reconciler.finish_storing(round, result);
+        }
+    };
+    store(&mut reconciler).await;
+    // As if another job needed the memory.
+    loader.pool.remove(UID);
+    reconciler.drop_unstorable();
+    assert!(loader.tables(&[held]).await.is_some() && reconciler.damages.contains(UID));
+
+    fs::remove_dir(&obstacle).expect("removed");
+    until("the next attempt is due", || reconciler.unstored.retain(|_| true).is_none()).await;
+    store(&mut reconciler).await;
+    assert!(loader.registry.unstored(UID).is_none() && !reconciler.damages.contains(UID));
+    stop(vec![node]).await;
+}
+
+fn spec() -> RoundSpec {
+    RoundSpec::new(ExpectedWorkers::Count(1), &Limits::default())
+}
+
+#[tokio::test]
 async fn a_check_of_files_that_were_replaced_meanwhile_is_ignored() {
     let (node, mut reconciler) = reconciler().await;
     let (_directory, intact) = hold_stored(&mut reconciler, false).await;
@@ -159,7 +195,7 @@ async fn a_small_round_becomes_ready_while_a_large_one_is_being_encoded() {
     });
     let encodings = Encodings::start(consensus.clone(), EncodingSettings { observe_encode, ..settings() });
     let encodings = encodings.expect("started");
-    let spec = RoundSpec { max_pairs: Some(1 << 18), ..RoundSpec::new(ExpectedWorkers::Count(1), &Limits::default()) };
+    let spec = RoundSpec { max_pairs: Some(1 << 18), ..spec() };
     let large = Command::StartRound { uid: uid(1), id: "large".parse().expect("an id"), spec };
     consensus.propose(large).await.expect("started");
     sealing::seal(consensus, uid(1), 0).await.expect("sealed");

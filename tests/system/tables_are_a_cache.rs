@@ -228,7 +228,9 @@ async fn rounds_above_a_lowered_budget_are_named_and_go_on_once_the_memory_is_ba
     check_queries(&cluster, &publish_tables(&client).await?).await?;
     assert_eq!(client.get_round(sealed).await?.phase, Phase::Sealed);
 
-    restart_with_budget(&mut cluster, LARGE_BUDGET_BYTES).await?;
+    let needed_bytes = cluster.node(0).wire()?.status().await?.needed_budget_bytes;
+    ensure!(needed_bytes.is_power_of_two() && needed_bytes <= LARGE_BUDGET_BYTES, "it needs {needed_bytes} bytes");
+    restart_with_budget(&mut cluster, needed_bytes).await?;
     client.wait(sealed).timeout(TIME_LIMIT).await?;
     check_queries(&cluster, &[(sealed, pairs), (ready, ready_pairs[..2].to_vec())]).await?;
     wait_for_oversized(cluster.node(0), &[]).await?;

@@ -156,6 +156,11 @@ impl Round {
         self.memory.encoding
     }
 
+    /// A budget with which a member can encode and load it, once it is sealed. It is rounded up to a power of two, so that it may be shown.
+    pub fn sufficient_budget_bytes(&self) -> u64 {
+        self.memory.encoding.max(self.memory.loading).checked_next_power_of_two().unwrap_or(u64::MAX)
+    }
+
     pub(super) fn update_memory_needs(&mut self, founding: &Limits) {
         let Some(parameters) = self.parameters() else { return };
         let (spec, limits) = (self.spec(), self.record.limits.as_deref().unwrap_or(founding));

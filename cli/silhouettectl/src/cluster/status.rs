@@ -183,6 +183,8 @@ pub(crate) struct Answer {
     pub(crate) cache_misses: u64,
     /// Some of the rounds that the node has too little memory to encode or to load.
     pub(crate) oversized_rounds: Vec<String>,
+    /// A memory budget that is enough for them.
+    pub(crate) needed_budget_bytes: u64,
     pub(crate) rounds_held: u32,
     pub(crate) rounds_known: u32,
     pub(crate) rounds_at_risk: u32,
@@ -369,6 +371,7 @@ impl From<NodeStatus> for Answer {
             cache_capacity_bytes: message.cache_capacity_bytes,
             cache_misses: message.cache_misses,
             oversized_rounds: message.oversized_round_ids,
+            needed_budget_bytes: message.needed_budget_bytes,
             rounds_held: message.rounds_held,
             rounds_known: message.rounds_known,
             rounds_at_risk: message.rounds_at_risk,
@@ -469,6 +472,7 @@ mod tests {
             cache_capacity_bytes: 1 << 29,
             cache_misses: 7,
             oversized_rounds: Vec::new(),
+            needed_budget_bytes: 0,
             rounds_held: 2,
             rounds_known: 3,
             rounds_at_risk: 0,

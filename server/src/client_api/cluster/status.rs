@@ -1,6 +1,6 @@
 //! `GetStatus`: what a node knows about itself. It names only rounds that the caller may see.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use silhouette_proto::v1;
 
@@ -104,13 +104,15 @@ pub(super) fn with_member_status(
     let lost = state.live_rounds().filter(|round| round.is_lost() && caller.may_see(round.id()));
     let blocking_rounds = member.consensus.leader_time().map_or(0, |now| state.blocking_rounds(now)) as u32;
     let oversized = member.encodings.oversized().into_iter().filter_map(|uid| state.live_round(uid));
-    let oversized: BTreeSet<_> = oversized.map(Round::id).filter(|id| caller.may_see(id)).collect();
+    let oversized: BTreeMap<_, _> =
+        oversized.map(|round| (round.id(), round)).filter(|(id, _)| caller.may_see(id)).collect();
     v1::GetStatusResponse {
         stored_bytes: state.stored_bytes(),
         cache_bytes: cache.bytes(),
         cache_capacity_bytes: cache.capacity_bytes,
         cache_misses: member.encodings.misses().count,
-        oversized_round_ids: oversized.into_iter().take(MAX_NAMED_ROUNDS).map(ToString::to_string).collect(),
+        oversized_round_ids: oversized.keys().take(MAX_NAMED_ROUNDS).map(ToString::to_string).collect(),
+        needed_budget_bytes: oversized.into_values().map(Round::sufficient_budget_bytes).max().unwrap_or(0),
         blocking_rounds,
         upgrade_blocker_ids: member.consensus.upgrade_blockers().lock().iter().map(|blocker| blocker.0).collect(),
         blocks_all_rounds: blocking_rounds > 0,

@@ -281,11 +281,16 @@ fn oversized(node: &Node, answer: &Answer) -> Option<Finding> {
     Some(Finding {
         severity: Severity::Error,
         object: node_name(node, answer),
-        seen: format!("it has too little memory to encode or load these rounds: {}", list(&answer.oversized_rounds)),
+        seen: format!(
+            "it has too little memory to encode or load some rounds, such as {}",
+            list(&answer.oversized_rounds)
+        ),
         matters: "it answers no queries in them, and a round becomes Ready only if a majority can encode it",
-        advice:
-            "restart it with more memory or a higher memory.budget_bytes, which loses nothing, or delete these rounds"
-                .to_owned(),
+        advice: format!(
+            "restart it with more memory, which loses nothing, or delete them; a memory.budget_bytes of {} is enough, \
+             and by default that is 70 % of the node's memory",
+            BinaryBytes(answer.needed_budget_bytes)
+        ),
         command: format!("silhouettectl round describe {first}"),
         needs_leader: true,
     })

@@ -39,6 +39,7 @@ fn node(member: u64) -> Node {
         cache_capacity_bytes: 1 << 29,
         cache_misses: 7,
         oversized_rounds: Vec::new(),
+        needed_budget_bytes: 0,
         rounds_held: 2,
         rounds_known: 3,
         rounds_at_risk: 0,
@@ -681,7 +682,7 @@ fn a_node_that_lacks_the_memory_for_rounds_is_reported_with_their_names() {
     let small = with(2, |answer| answer.oversized_rounds = vec!["large".to_owned(), "larger".to_owned()]);
     let finding = only(findings_of(&[node(1), small, node(3)]));
     assert_eq!((finding.severity, finding.object.as_str()), (Severity::Error, "member/2"));
-    assert_eq!(finding.seen, "it has too little memory to encode or load these rounds: large, larger");
+    assert_eq!(finding.seen, "it has too little memory to encode or load some rounds, such as large, larger");
     assert_eq!(finding.command, "silhouettectl round describe large");
 }
 

@@ -86,10 +86,7 @@ pub enum ApiError {
         why: String,
     },
     /// This node does not hold the round's encoding.
-    #[error(
-        "this node does not have the encoding of round {id}; ask {}",
-        if holders.is_empty() { "again later".to_owned() } else { holders.join(" or ") }
-    )]
+    #[error("this node does not have the encoding of round {id}; {}", whom_to_ask(holders))]
     RoundNotHeld {
         id: RoundId,
         /// Client addresses of the members that hold it.
@@ -98,8 +95,8 @@ pub enum ApiError {
     /// This node has the round's files, but not its table in memory.
     #[error(
         "this node is still loading the table of round {id}, or has too little memory for it (see silhouettectl cluster \
-         status); download the round, or ask {}",
-        if holders.is_empty() { "again later".to_owned() } else { holders.join(" or ") }
+         status); download the round, or {}",
+        whom_to_ask(holders)
     )]
     TableNotLoaded {
         id: RoundId,
@@ -408,6 +405,10 @@ pub enum ApiError {
         /// How the call to the member failed.
         why: String,
     },
+}
+
+fn whom_to_ask(holders: &[String]) -> String {
+    if holders.is_empty() { "ask again later".to_owned() } else { format!("ask {}", holders.join(" or ")) }
 }
 
 impl ApiError {

@@ -49,7 +49,7 @@ impl Caller {
         Self { refusal, ..Self::new(Principal { grants: Some(Vec::new()), ..Principal::default() }, facts, 0) }
     }
 
-    /// Stands for the starter of a round, towards whose share it counts whoever publishes.
+    /// The caller that started a round. The round counts towards that caller's share, no matter who publishes to it.
     pub(crate) fn starter_of(spec: &RoundSpec) -> Self {
         Self::new(Principal { grants: Some(spec.starter_grants.clone()), ..Principal::default() }, Facts::default(), 0)
     }

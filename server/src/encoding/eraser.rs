@@ -21,7 +21,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 struct Remains {
     /// Rounds that may have ended, and may have a key.
     rounds: Vec<RoundUid>,
-    /// Files of ended rounds, which nobody writes again.
+    /// The files of ended rounds. They can be removed at any time, since they are never written again.
     files: Vec<Digest>,
 }
 
@@ -61,7 +61,7 @@ impl Eraser {
         }
     }
 
-    /// Waits for the end of an attempt; forever if there is none. What it has left is due again.
+    /// Waits for the end of an attempt; forever if there is none. Whatever it could not erase goes into the next attempt.
     pub(super) async fn finished(&mut self) {
         let Some(task) = &mut self.task else { return pending().await };
         let left = task.await.unwrap_or_default();

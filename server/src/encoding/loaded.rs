@@ -22,10 +22,7 @@ use crate::{
 
 /// An encoding as a matrix, which has the same bytes as the encoding's file in another order.
 pub(crate) struct Table {
-    /// The dimensions and noise parameters.
-    pub(crate) plan: Plan,
-    /// What clients need to locate and decrypt keys: shape, seed and attempt.
-    pub(crate) parameters: okvs::Parameters,
+    pub(crate) shape: TableShape,
     pub(crate) database: Database,
 }
 
@@ -117,9 +114,10 @@ impl LoadedRound {
             _ => MismatchError::Shape,
         })?;
         let hint = hint.unwrap_or_else(|| database.hint(threads).to_bytes().into());
+        let shape = TableShape { plan: *plan, parameters: *encoding.parameters() };
         Ok(Self {
             uid,
-            content: Content::Table(Box::new(Table { plan: *plan, parameters: *encoding.parameters(), database })),
+            content: Content::Table(Box::new(Table { shape, database })),
             encoding_digest,
             hint_digest: Digest(hint_digest(&hint)),
             hint,
@@ -138,7 +136,7 @@ impl LoadedRound {
             uid: self.uid,
             files: self.files(),
             encoding_bytes: self.encoding_bytes() as u64,
-            table: self.table().map(|table| TableShape { plan: table.plan, parameters: table.parameters }),
+            table: self.table().map(|table| table.shape),
         }
     }
 
@@ -182,7 +180,7 @@ impl LoadedRound {
 
     /// Returns the size of the encoding's file in bytes.
     pub fn encoding_bytes(&self) -> usize {
-        self.table().map_or(self.content().len(), |table| table.plan.encoding_bytes() as usize)
+        self.table().map_or(self.content().len(), |table| table.shape.plan.encoding_bytes() as usize)
     }
 
     /// Returns a part of the encoding's file. A table's is rebuilt from the matrix.
@@ -191,7 +189,7 @@ impl LoadedRound {
             Content::Plain(file) => return Bytes::copy_from_slice(&file[range]),
             Content::Table(table) => table,
         };
-        let header = okvs::Encoding::file_header(&table.parameters);
+        let header = okvs::Encoding::file_header(&table.shape.parameters);
         let behind = |end: usize| end.saturating_sub(header.len());
         let mut part = header[range.start.min(header.len())..range.end.min(header.len())].to_vec();
         part.extend(table.database.encoding_cells(behind(range.start)..behind(range.end)));

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 
 use super::{
     FieldViolation, Limits, OnDeadline, Phase, Rejection, Round, RoundSpec, State,
+    charge::ChargedSize,
     encoding_plan::EncodingPlanError,
     layout::SMALL_CAPACITY,
     memory::{Content, RECORD_BYTES, memory_for, served_bytes},
@@ -24,12 +25,6 @@ const CEILING_BYTES_PER_KEY: u64 = 4 * 64;
 
 /// What a pair with a short key counts besides its value.
 const TYPICAL_PAIR_BYTES: u64 = 96;
-
-/// Content up to this size needs 14 MiB with the default options ...
-const SMALL_CONTENT: Content =
-    Content { pairs: SMALL_CAPACITY, bytes: 4 << 20, longest_value: RoundSpec::DEFAULT_VALUE_BYTES };
-/// ... so under a ceiling of this size, its chunks are spared the planning of a table.
-const AMPLE_CEILING_BYTES: u64 = 128 << 20;
 
 /// The least ceiling under which a round can hold this content.
 fn least_ceiling(content: Content, spec: &RoundSpec, limits: &Limits) -> Result<u64, EncodingPlanError> {
@@ -48,15 +43,20 @@ impl RoundSpec {
         if self.is_checked_in_advance() { whole } else { Content { pairs: 0, bytes: 0, ..whole } }
     }
 
+    /// The memory that a round with this spec takes once it is loaded, if it is as large as it may be.
+    fn most_served_bytes(&self, limits: &Limits) -> Result<u64, EncodingPlanError> {
+        let whole = Content::whole(self, limits);
+        Ok(served_bytes(&self.plan_for(whole.pairs, whole.longest_value)?))
+    }
+
     /// The memory that a new round and `further_parts` more with this spec need, if each is started once the one before is Ready.
     pub(super) fn memory_at_start(&self, further_parts: u32, limits: &Limits) -> Result<u64, Rejection> {
-        let whole = Content::whole(self, limits);
-        let plan = self.plan_for(whole.pairs, whole.longest_value).map_err(|error| unencodable(&error))?;
+        let each_earlier = self.most_served_bytes(limits).map_err(|error| unencodable(&error))?;
         let last = match self.ceiling {
             Some(_) => least_ceiling(self.promised_content(limits), self, limits),
-            None => memory_for(whole, self, limits),
+            None => memory_for(Content::whole(self, limits), self, limits),
         };
-        let earlier = served_bytes(&plan).saturating_mul(further_parts.into());
+        let earlier = each_earlier.saturating_mul(further_parts.into());
         Ok(last.map_err(|error| unencodable(&error))?.saturating_add(earlier))
     }
 }
@@ -73,11 +73,7 @@ impl Round {
         let spec = self.spec();
         let Some(ceiling) = spec.ceiling else { return self.check_table(content, limits) };
         let is_promised = spec.is_checked_in_advance() && content.longest_value <= spec.values.max_bytes();
-        let is_small = content.pairs <= SMALL_CONTENT.pairs
-            && content.bytes <= SMALL_CONTENT.bytes
-            && content.longest_value.max(spec.values.max_bytes()) <= SMALL_CONTENT.longest_value
-            && ceiling >= AMPLE_CEILING_BYTES;
-        if is_promised || is_small || least_ceiling(content, spec, limits).is_ok_and(|bytes| bytes <= ceiling) {
+        if is_promised || least_ceiling(content, spec, limits).is_ok_and(|bytes| bytes <= ceiling) {
             return Ok(());
         }
         Err(Rejection::ContentExceedsCeiling { id: self.id().clone(), ceiling })
@@ -93,8 +89,8 @@ impl Round {
         };
         match self.phase() {
             Phase::Open => {
-                let pairs = if spec.plain { 0 } else { self.totals.held_pairs };
-                encoding(pairs.max(SMALL_CAPACITY).next_power_of_two().min(whole.pairs), whole.longest_value)
+                let ChargedSize(size) = ChargedSize::of(spec, limits, self.totals.held_pairs, 0);
+                encoding(if spec.plain { SMALL_CAPACITY.min(whole.pairs) } else { size }, whole.longest_value)
             }
             Phase::Sealed(sealing) => {
                 encoding(sealing.parameters.capacity, sealing.parameters.values(spec).max_bytes())
@@ -118,10 +114,7 @@ impl State {
         if !spec.is_for_list(id) {
             return self.ceiling();
         }
-        let expected = |round: &Round| {
-            let whole = Content::whole(round.spec(), self.limits_of(round));
-            round.spec().plan_for(whole.pairs, whole.longest_value).map_or(0, |plan| served_bytes(&plan))
-        };
+        let expected = |round: &Round| round.spec().most_served_bytes(self.limits_of(round)).unwrap_or(0);
         let unfinished = self.unfinished_rounds().filter(|round| round.is_for_list()).map(expected);
         let under_way = unfinished.chain(self.rounds_awaiting_manifest().map(Round::served_bytes));
         Some(under_way.fold(self.ceiling()?, u64::saturating_sub))

@@ -15,12 +15,12 @@ use super::{
 const MIN_PLAIN_BYTES: u64 = 1 << 20;
 
 /// The content that an open round is charged for: pairs, or bytes if the round is plain.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ChargedSize(u64);
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ChargedSize(pub(super) u64);
 
 impl ChargedSize {
     /// For a round that holds this many pairs and bytes.
-    fn of(spec: &RoundSpec, limits: &Limits, pairs: u64, bytes: u64) -> Self {
+    pub(super) fn of(spec: &RoundSpec, limits: &Limits, pairs: u64, bytes: u64) -> Self {
         let whole = Content::whole(spec, limits);
         let (size, least, most) =
             if spec.plain { (bytes, MIN_PLAIN_BYTES, whole.bytes) } else { (pairs, SMALL_CAPACITY, whole.pairs) };
@@ -45,11 +45,7 @@ impl Round {
     pub(super) fn update_charge(&mut self, founding: &Limits) {
         let (spec, limits) = (self.spec(), self.record.limits.as_deref().unwrap_or(founding));
         if matches!(self.phase(), Phase::Open) {
-            let size = ChargedSize::of(spec, limits, self.totals.held_pairs, self.totals.charged_bytes);
-            // Planning takes too long to repeat it for every chunk.
-            if self.charged_size != Some(size) {
-                (self.charge, self.charged_size) = (size.charge(spec), Some(size));
-            }
+            self.charge = ChargedSize::of(spec, limits, self.totals.held_pairs, self.totals.charged_bytes).charge(spec);
             return;
         }
         let files = self.parameters().and_then(|parameters| {
@@ -89,8 +85,7 @@ impl State {
     pub fn charge_increase(&self, round: &Round, pairs: u64, bytes: u64) -> u64 {
         let (spec, held) = (round.spec(), round.totals);
         let size = ChargedSize::of(spec, self.limits_of(round), held.held_pairs + pairs, held.charged_bytes + bytes);
-        let is_raised = matches!(round.phase(), Phase::Open) && round.charged_size != Some(size);
-        if is_raised { size.charge(spec).saturating_sub(round.charge) } else { 0 }
+        if matches!(round.phase(), Phase::Open) { size.charge(spec).saturating_sub(round.charge) } else { 0 }
     }
 
     /// The sum of all charges.

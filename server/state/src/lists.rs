@@ -31,7 +31,7 @@ impl State {
 
     /// Whether a series has a round that was started for a list, and has not failed.
     pub fn has_list(&self, series: &str) -> bool {
-        self.rounds_of_series(series).any(|(_, round)| round.is_published_list() || round.is_unfinished_list())
+        self.lookup.has_begun_list(series)
     }
 
     /// The rounds that readers of a series can get, each with its number.

@@ -1,7 +1,10 @@
 //! Lookup tables for rounds, so that no operation visits all of them. Volatile: they are rebuilt from the rounds.
 //! Tombstones have tables of their own.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    ops::RangeInclusive,
+};
 
 use silhouette_proto::series_of;
 
@@ -21,6 +24,8 @@ pub(super) struct Lookup {
     by_series: BTreeSet<(String, u64, RoundUid)>,
     /// Those of them that were published as lists.
     lists: BTreeSet<(String, u64, RoundUid)>,
+    /// The same, and those that may still become lists.
+    begun_lists: BTreeSet<(String, u64, RoundUid)>,
     /// Ready hashed rounds that no manifest names yet.
     unattached: BTreeSet<RoundUid>,
     open: BTreeSet<RoundUid>,
@@ -111,6 +116,8 @@ impl Lookup {
         self.live.extend((!round.is_ended()).then_some((round.record.order, uid)));
         self.by_series.extend(place_in_series(round).filter(|_| !round.is_ended()));
         self.lists.extend(round.is_published_list().then(|| place_in_series(round)).flatten());
+        let is_begun_list = !round.is_ended() && (round.is_published_list() || round.is_unfinished_list());
+        self.begun_lists.extend(is_begun_list.then(|| place_in_series(round)).flatten());
         self.unattached.extend(round.abandoned_at().map(|_| uid));
         if listing.phase == PhaseName::Open {
             self.open.insert(uid);
@@ -135,6 +142,7 @@ impl Lookup {
         if let Some(place) = place_in_series(round) {
             self.by_series.remove(&place);
             self.lists.remove(&place);
+            self.begun_lists.remove(&place);
         }
         self.unattached.remove(&uid);
         self.open.remove(&uid);
@@ -176,9 +184,11 @@ impl Lookup {
 
     /// The live rounds of a series, each with its number, lowest first.
     pub(super) fn of_series(&self, series: &str) -> impl DoubleEndedIterator<Item = (u64, RoundUid)> + use<'_> {
-        let first = (series.to_owned(), 0, RoundUid([0; 16]));
-        let last = (series.to_owned(), u64::MAX, RoundUid([u8::MAX; 16]));
-        self.by_series.range(first..=last).map(|(_, number, uid)| (*number, *uid))
+        self.by_series.range(places_in(series)).map(|(_, number, uid)| (*number, *uid))
+    }
+
+    pub(super) fn has_begun_list(&self, series: &str) -> bool {
+        self.begun_lists.range(places_in(series)).next().is_some()
     }
 
     pub(super) fn changed_after(&self, revision: LogIndex) -> impl DoubleEndedIterator<Item = (LogIndex, RoundUid)> {
@@ -225,6 +235,10 @@ impl Lookup {
     pub(super) fn sums(&self) -> Sums {
         self.sums
     }
+}
+
+fn places_in(series: &str) -> RangeInclusive<(String, u64, RoundUid)> {
+    (series.to_owned(), 0, RoundUid([0; 16]))..=(series.to_owned(), u64::MAX, RoundUid([u8::MAX; 16]))
 }
 
 fn place_in_series(round: &Round) -> Option<(String, u64, RoundUid)> {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     ChunkKey, CommittedUpload, EncodingOutcome, EncodingParameters, Limits, OnConflict, Publication, RoundSpec,
-    SecretSeed, charge::ChargedSize, encoding_plan::EncodingPlan, index::KeyIndex, memory::MemoryNeeds,
+    SecretSeed, encoding_plan::EncodingPlan, index::KeyIndex, memory::MemoryNeeds,
 };
 use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName};
 
@@ -27,9 +27,8 @@ pub struct Round {
     pub(super) reserved: u64,
     /// Derived once it is sealed.
     pub(super) memory: MemoryNeeds,
-    /// The size of its files, and the content from which that was estimated while it was open; both are derived.
+    /// The size of its files, which is derived.
     pub(super) charge: u64,
-    pub(super) charged_size: Option<ChargedSize>,
     /// Whether it was read from disk or from a snapshot in its present phase. Only for metrics: members differ in this.
     pub(super) is_phase_restored: bool,
     /// When this process last applied a publication or a chunk of one. Members differ in this too.
@@ -345,7 +344,6 @@ impl Round {
             reserved: 0,
             memory: MemoryNeeds::default(),
             charge: 0,
-            charged_size: None,
             is_phase_restored: true,
             published_at: None,
             index,

@@ -42,11 +42,11 @@ pub(super) trait Matrix: Send + Sync + 'static {
 /// The service refuses queries about a plain round, which has no table, before they wait.
 impl Matrix for LoadedRound {
     fn bytes(&self) -> u64 {
-        self.table().map_or(0, |table| table.plan.matrix_bytes())
+        self.table().map_or(0, |table| table.shape.plan.matrix_bytes())
     }
 
     fn answer_bytes(&self) -> u64 {
-        self.table().map_or(0, |table| table.plan.answer_bytes())
+        self.table().map_or(0, |table| table.shape.plan.answer_bytes())
     }
 
     fn answer_many(&self, queries: &[&[u8]], threads: NonZeroUsize) -> Vec<Result<Vec<u8>, QueryError>> {

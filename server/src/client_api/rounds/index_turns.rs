@@ -135,6 +135,6 @@ mod tests {
         advance(LINGER).await;
         assert_eq!(going_on(), [true, true, false]);
         advance(STALL).await;
-        assert_eq!(going_on(), [true; 3], "a client that reads nothing holds up nobody for long");
+        assert_eq!(going_on(), [true; 3], "a stalled client loses its turn");
     }
 }

@@ -7,9 +7,8 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tracing::Instrument as _;
 
-use super::start::Starts;
+use super::start::{Starts, propose_in_turn};
 use crate::{
     access::Caller,
     error::ApiError,
@@ -87,13 +86,7 @@ impl Starts {
             starter.check_increase(&state, &id, bytes)?;
             state.admit(&id, bytes)?;
         }
-        // A task of its own: if the caller goes away, the next start must still see this growth in its grant's quota.
-        let member = member.clone();
-        let proposing = async move {
-            let _turn = turn;
-            member.propose(Command::Grow { uid }).await.map(drop)
-        };
-        tokio::spawn(proposing.in_current_span()).await.unwrap_or(Err(ApiError::OutcomeUnknown { leader: None }))
+        propose_in_turn(member, Command::Grow { uid }, turn).await.map(drop)
     }
 }
 

@@ -28,17 +28,10 @@ impl ChunkSize {
     }
 }
 
-/// Refuses the latest `chunks` of an upload if they would raise their round's charge beyond the disks or the quota. Some may have been
-/// applied already. Chunks of other workers that are under way
-/// may overshoot.
+/// Refuses the latest `chunks` of an upload if they would raise their round's charge beyond the disks or the quota. Some may
+/// have been applied already. Chunks of other workers that are under way may overshoot.
 pub(super) async fn check_charge(member: &Member, header: &Header, chunks: &[ChunkSize]) -> Result<(), ApiError> {
-    let check = || check_increase(member, &member.consensus.state(), header, chunks);
-    if check().is_ok() {
-        return Ok(());
-    }
-    // A leader that has been replaced must not judge by its own state.
-    member.read_index().await?;
-    let checked = check();
+    let checked = member.decide_write(|state| check_increase(member, state, header, chunks), |()| true).await;
     if matches!(checked, Err(ApiError::GrantBudgetExceeded { .. })) {
         // The upload cannot be finished, and its earlier chunks would keep using the quota.
         let Header { uid, worker, upload } = header.clone();

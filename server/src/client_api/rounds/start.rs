@@ -264,10 +264,10 @@ async fn carry_out(
 ) -> Result<RoundUid, ApiError> {
     let uid = match decision {
         Decision::Exists(uid) => uid,
-        Decision::Start(request) => {
-            // A task of its own: if the caller goes away, the next start must still see this one in its grant's quota.
-            let proposing = propose(member.clone(), request, turn).in_current_span();
-            let uid = tokio::spawn(proposing).await.unwrap_or(Err(ApiError::OutcomeUnknown { leader: None }))?;
+        Decision::Start(StartRequest { id, spec }) => {
+            let start = Command::StartRound { uid: RoundUid(random()?), id, spec };
+            let reply = propose_in_turn(member, start, turn).await?;
+            let Reply::Round { uid } = reply else { return Err(unexpected(&reply)) };
             caller.facts().started_round();
             uid
         }
@@ -277,11 +277,16 @@ async fn carry_out(
     Ok(uid)
 }
 
-async fn propose(member: Member, request: StartRequest, _turn: OwnedMutexGuard<()>) -> Result<RoundUid, ApiError> {
-    let uid = RoundUid(random()?);
-    let StartRequest { id, spec } = request;
-    match member.propose(Command::StartRound { uid, id, spec }).await? {
-        Reply::Round { uid } => Ok(uid),
-        other => Err(unexpected(&other)),
-    }
+/// Proposes on a task of its own: if the caller goes away, the next start must still see this entry in its grant's quota.
+pub(super) async fn propose_in_turn(
+    member: &Member,
+    command: Command,
+    turn: OwnedMutexGuard<()>,
+) -> Result<Reply, ApiError> {
+    let member = member.clone();
+    let proposing = async move {
+        let _turn = turn;
+        member.propose(command).await
+    };
+    tokio::spawn(proposing.in_current_span()).await.unwrap_or(Err(ApiError::OutcomeUnknown { leader: None }))
 }

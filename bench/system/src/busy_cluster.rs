@@ -1,10 +1,12 @@
 //! Many small rounds at once, beside etcd: each has ten workers with 100 numbers, and each worker then looks up six keys.
 
+mod counts;
 mod etcd_workers;
 pub(crate) mod workers;
 
 use std::{
     path::Path,
+    process,
     time::{Duration, Instant},
 };
 
@@ -30,6 +32,7 @@ use crate::{
 const AT_ONCE: usize = 32;
 /// Rounds that follow each other in a turn.
 const IN_SERIES: usize = 8;
+const ROUNDS_PER_TURN: usize = AT_ONCE * IN_SERIES;
 const WORKERS: usize = 10;
 const PAIRS: u64 = 1_000;
 const TURNS: usize = 5;
@@ -43,6 +46,8 @@ pub(crate) struct Turn {
     pub(crate) rounds_per_second: f64,
     /// The processor time of all nodes, until they have erased the pairs.
     pub(crate) milliseconds_per_round: f64,
+    /// The processor time of all workers, including the making of their pairs.
+    client_milliseconds_per_round: f64,
     /// The median time from a round's first call until all of its workers are done.
     pub(crate) whole_round_milliseconds: f64,
 }
@@ -51,11 +56,12 @@ pub(crate) struct Turn {
 type Figure = fn(&Turn) -> f64;
 
 impl Turn {
-    fn new(whole_turn: Duration, processor_seconds: f64, whole_rounds: &[Duration]) -> Self {
+    fn new(whole_turn: Duration, [before, after]: [ProcessorSeconds; 2], whole_rounds: &[Duration]) -> Self {
         let rounds = whole_rounds.len() as f64;
         Self {
             rounds_per_second: rounds / whole_turn.as_secs_f64(),
-            milliseconds_per_round: processor_seconds * 1e3 / rounds,
+            milliseconds_per_round: (after.nodes - before.nodes) * 1e3 / rounds,
+            client_milliseconds_per_round: (after.clients - before.clients) * 1e3 / rounds,
             whole_round_milliseconds: median(whole_rounds.iter().map(|time| time.as_secs_f64() * 1e3).collect()),
         }
     }
@@ -63,20 +69,28 @@ impl Turn {
 
 pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
     let (mut cluster, etcd) = (cluster(3).await?, Etcd::start(etcd).await?);
-    let (mut default, mut bounded, mut plain, mut theirs) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let [mut default, mut numbers, mut bounded, mut plain, mut theirs] = [const { Vec::new() }; 5];
     for turn in 0..TURNS {
         default.push(turn_without_flags().await?);
+        numbers.push(our_turn(&mut cluster, &format!("numbers-{turn}"), Workload::Numbers).await?);
         bounded.push(our_turn(&mut cluster, &format!("bounded-{turn}"), Workload::Bounded).await?);
         theirs.push(etcd_workers::turn(&etcd, &format!("turn-{turn}")).await?);
         plain.push(our_turn(&mut cluster, &format!("plain-{turn}"), Workload::Plain).await?);
     }
     let medians = |turns: &[Turn], figure: Figure| median(turns.iter().map(figure).collect());
-    let measures: [(&str, &str, Figure); 3] = [
+    let measures: [(&str, &str, Figure); 4] = [
         ("throughput", "rounds/s", |turn| turn.rounds_per_second),
         ("a whole round", "ms", |turn| turn.whole_round_milliseconds),
         ("the nodes' processor time per round", "ms", |turn| turn.milliseconds_per_round),
+        ("the clients' processor time per round", "ms", |turn| turn.client_milliseconds_per_round),
     ];
-    for (kind, turns) in [("rounds without flags", &default), ("bounded rounds", &bounded), ("plain rounds", &plain)] {
+    let kinds = [
+        ("rounds without flags", &default),
+        ("rounds of numbers", &numbers),
+        ("bounded rounds", &bounded),
+        ("plain rounds", &plain),
+    ];
+    for (kind, turns) in kinds {
         for (measure, unit, figure) in measures {
             let row =
                 Row::median_of(BUSY_CLUSTER, format!("{kind}: {measure}"), unit, turns.iter().map(figure).collect());
@@ -84,6 +98,7 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
             report.add(if row.is_rate() { row.target(Bound::AtLeast(TARGET_ROUNDS_PER_SECOND)) } else { row })?;
         }
     }
+    counts::measure(report, &etcd).await?;
     measure_separate_reader(report, &mut cluster).await?;
     measure_burst(report, &cluster, 2.0 * medians(&bounded, |turn| turn.rounds_per_second)).await?;
     cluster.passed();
@@ -100,8 +115,7 @@ async fn turn_without_flags() -> Result<Turn> {
 
 /// Runs rounds whose ids begin with `name`.
 pub(crate) async fn our_turn(cluster: &mut Cluster, name: &str, workload: Workload) -> Result<Turn> {
-    let nodes = 0..cluster.nodes().len();
-    let processes: Vec<_> = nodes.map(|node| Ok(cluster.node_mut(node).process()?.id())).collect::<Result<_>>()?;
+    let processes = process_ids(cluster)?;
     let (workers, wire, members) =
         (Workers::of(cluster, workload)?, cluster.node(0).wire()?, live_members(cluster).await?);
     let series = async |series| {
@@ -112,7 +126,7 @@ pub(crate) async fn our_turn(cluster: &mut Cluster, name: &str, workload: Worklo
         }
         anyhow::Ok(rounds)
     };
-    let (before, begun) = (processor_seconds(&processes)?, Instant::now());
+    let (before, begun) = (ProcessorSeconds::of(&processes)?, Instant::now());
     let rounds = try_join_all((0..AT_ONCE).map(series)).await?;
     let whole_turn = begun.elapsed();
     // Nodes erase the pairs of older rounds first.
@@ -120,7 +134,7 @@ pub(crate) async fn our_turn(cluster: &mut Cluster, name: &str, workload: Worklo
         wire.destroyed_by(&uid.to_string(), &members).await?;
     }
     let whole_rounds: Vec<_> = rounds.into_iter().flatten().map(|(_, time)| time).collect();
-    Ok(Turn::new(whole_turn, processor_seconds(&processes)? - before, &whole_rounds))
+    Ok(Turn::new(whole_turn, [before, ProcessorSeconds::of(&processes)?], &whole_rounds))
 }
 
 async fn measure_separate_reader(report: &mut Report, cluster: &mut Cluster) -> Result<()> {
@@ -177,6 +191,22 @@ fn wanted_by(worker: usize) -> impl Iterator<Item = u64> {
     (1..=u64::from(EXPECTED_LOOKUPS)).map(move |step| (worker as u64 + step * 151) % PAIRS)
 }
 
-fn processor_seconds(processes: &[u32]) -> Result<f64> {
-    processes.iter().copied().map(cpu_seconds).sum()
+fn process_ids(cluster: &mut Cluster) -> Result<Vec<u32>> {
+    (0..cluster.nodes().len()).map(|node| Ok(cluster.node_mut(node).process()?.id())).collect()
+}
+
+/// The processor time that has been used so far. The clients run in this process.
+#[derive(Clone, Copy)]
+struct ProcessorSeconds {
+    nodes: f64,
+    clients: f64,
+}
+
+impl ProcessorSeconds {
+    fn of(nodes: &[u32]) -> Result<Self> {
+        Ok(Self {
+            nodes: nodes.iter().copied().map(cpu_seconds).sum::<Result<_>>()?,
+            clients: cpu_seconds(process::id())?,
+        })
+    }
 }

@@ -142,6 +142,16 @@ pub(crate) fn peak_memory_bytes(id: u32) -> Result<Option<u64>> {
     Ok(kibibytes.map(str::parse::<u64>).transpose()?.map(|kibibytes| kibibytes << 10))
 }
 
+/// The bytes that a process has sent to disks.
+pub(crate) fn written_bytes(id: u32) -> Result<u64> {
+    let counts = fs::read_to_string(format!("/proc/{id}/io"))?;
+    Ok(counts
+        .lines()
+        .find_map(|line| line.strip_prefix("write_bytes: "))
+        .context("Linux does not count them")?
+        .parse()?)
+}
+
 /// The size of the files that a process has open and that are in no folder.
 pub(crate) fn unnamed_file_bytes(id: u32) -> u64 {
     let descriptors = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten().flatten();

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use futures::future::try_join_all;
 use silhouette_report::rounds::{key, value};
 
-use super::{AT_ONCE, IN_SERIES, PAIRS, Turn, WORKERS, processor_seconds, wanted_by};
+use super::{AT_ONCE, IN_SERIES, PAIRS, ProcessorSeconds, Turn, WORKERS, wanted_by};
 use crate::{
     etcd::{Etcd, Watch, packed, unpacked},
     rounds::{VALUE_BYTES, parts},
@@ -29,9 +29,9 @@ pub(super) async fn turn(etcd: &Etcd, name: &str) -> Result<Turn> {
         }
         anyhow::Ok(times)
     };
-    let (before, begun) = (processor_seconds(&etcd.process_ids())?, Instant::now());
+    let (before, begun) = (ProcessorSeconds::of(&etcd.process_ids())?, Instant::now());
     let whole_rounds = try_join_all((0..AT_ONCE).map(series)).await?.concat();
-    Ok(Turn::new(begun.elapsed(), processor_seconds(&etcd.process_ids())? - before, &whole_rounds))
+    Ok(Turn::new(begun.elapsed(), [before, ProcessorSeconds::of(&etcd.process_ids())?], &whole_rounds))
 }
 
 async fn read(worker: usize, mut watch: Watch) -> Result<Watch> {

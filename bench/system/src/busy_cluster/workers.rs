@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
-use silhouette_client::{Client, Mode, RoundSpec, RoundUid};
+use silhouette_client::{Client, Mode, RoundSpec, RoundUid, ValueType};
 use silhouette_harness::{cluster::Cluster, rounds::Pairs};
 use silhouette_report::rounds::{key, value};
 
@@ -14,7 +14,9 @@ use crate::rounds::{VALUE_BYTES, parts};
 pub(crate) enum Workload {
     /// The round states only its workers, and the client chooses between queries and a download.
     WithoutFlags,
-    /// The round also has a bound and values of a fixed length, as do the next three. The client downloads a round this small.
+    /// The round also states that its values are numbers.
+    Numbers,
+    /// The round has a bound and values of a fixed length, as do the next three. The client downloads a round this small.
     Bounded,
     /// A plain round is downloaded in the call that waits for it, much as with etcd.
     Plain,
@@ -30,6 +32,7 @@ impl Workload {
         let spec = RoundSpec::for_workers(WORKERS as u32);
         match self {
             Self::WithoutFlags => spec,
+            Self::Numbers => spec.value_type(ValueType::U64),
             Self::Bounded | Self::Queries | Self::Unread => spec.max_pairs(PAIRS).values_of(VALUE_BYTES),
             Self::Plain => spec.max_pairs(PAIRS).values_of(VALUE_BYTES).plain(),
             Self::DefaultValues => spec.max_pairs(PAIRS),
@@ -64,7 +67,7 @@ async fn work(client: Client, id: String, worker: usize, part: Pairs, workload: 
     let wait = client.wait(uid);
     if workload == Workload::Plain { wait.and_download() } else { wait }.await?;
     match workload {
-        Workload::WithoutFlags | Workload::Bounded | Workload::Plain => {
+        Workload::WithoutFlags | Workload::Numbers | Workload::Bounded | Workload::Plain => {
             look_up(&client, uid, worker, Mode::default()).await?;
         }
         Workload::Queries => look_up(&client, uid, worker, Mode::Pir).await?,

@@ -89,7 +89,7 @@ impl Case {
             Self::Burst => burst::measure(report, &mut pods.cluster).await,
             Self::Warm => latency::measure_warm(report, builds, &mut pods.cluster).await,
             Self::Cold => latency::measure_cold(report, &mut pods.cluster).await,
-            Self::Stored => many_rounds::measure(report, &mut pods.cluster).await,
+            Self::Stored => many_rounds::measure(report, pods).await,
         }
     }
 }

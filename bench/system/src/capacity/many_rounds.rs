@@ -2,16 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use silhouette_harness::{cluster::Cluster, rounds::live_members};
+use silhouette_harness::rounds::live_members;
 use silhouette_report::{
     parts::POD_CAPACITY,
     report::{Bound, Report, Row, grouped},
 };
 use tokio::time::sleep;
 
-use super::round::{Content, Round, check_all};
+use super::{
+    pods::Pods,
+    round::{Content, Round, check_all},
+};
 use crate::{
     rounds::VALUE_BYTES,
     usage::{cpu_seconds, wait_until_idle},
@@ -25,7 +28,8 @@ const IDLE_TIME: Duration = Duration::from_secs(20);
 /// After the restart, one in this many rounds is queried.
 const SAMPLING_STEP: usize = 128;
 
-pub(super) async fn measure(report: &mut Report, cluster: &mut Cluster) -> Result<()> {
+pub(super) async fn measure(report: &mut Report, pods: &mut Pods) -> Result<()> {
+    let cluster = &mut pods.cluster;
     let (client, name) = (cluster.client()?, format!("{} stored rounds", grouped(ROUNDS as f64)));
     let publications = stream::iter(0..ROUNDS).map(|_| Round::publish_alone(&client, TINY));
     let rounds: Vec<_> = publications.buffer_unordered(AT_ONCE).try_collect().await?;
@@ -41,13 +45,10 @@ pub(super) async fn measure(report: &mut Report, cluster: &mut Cluster) -> Resul
     let note = format!("{} MiB are resident", cluster.node(0).memory()?.resident >> 20);
     report.add(row.noting(&note).target(Bound::AtMost(2.0)))?;
 
-    let (node, begun) = (cluster.node_mut(0), Instant::now());
-    let status = node.stop().await?;
-    ensure!(status.success(), "the node ended with {status}");
-    node.start().await?;
-    node.ready().await?;
+    let begun = Instant::now();
+    pods.restart().await?;
     let row = Row::new(POD_CAPACITY, format!("{name}: a restart, until ready"), "s", begun.elapsed().as_secs_f64());
-    let holds_all = node.wire()?.status().await?.rounds_held as usize == ROUNDS;
+    let holds_all = pods.cluster.node(0).wire()?.status().await?.rounds_held as usize == ROUNDS;
     report.add(row.guard_that("it holds all rounds", holds_all).target(Bound::AtMost(15.0)))?;
-    check_all(cluster, &rounds.into_iter().step_by(SAMPLING_STEP).collect::<Vec<_>>()).await
+    check_all(&pods.cluster, &rounds.into_iter().step_by(SAMPLING_STEP).collect::<Vec<_>>()).await
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use silhouette_harness::{cgroup::Cgroup, cluster::Cluster};
 use silhouette_report::{parts::POD_CAPACITY, report::Row};
 
@@ -12,6 +12,8 @@ pub(super) const GIBIBYTE: u64 = 1 << 30;
 
 pub(super) struct Pods {
     pub(super) cluster: Cluster,
+    /// The highest resident size of a process that has been restarted since.
+    earlier_peak: u64,
     /// After the cluster, since only an empty cgroup can be removed.
     _limits: Vec<Cgroup>,
 }
@@ -28,15 +30,26 @@ impl Pods {
             node.run_program(&programs.join("silhouette-server"));
             limits.push(limit);
         }
-        let mut pods = Self { cluster, _limits: limits };
+        let mut pods = Self { cluster, earlier_peak: 0, _limits: limits };
         pods.cluster.start_all().await?;
         pods.cluster.form().await?;
         Ok(pods)
     }
 
-    /// The highest resident size of any node since it last started. Its guard is that all still run.
+    /// Stops the first node, and waits until it is ready again.
+    pub(super) async fn restart(&mut self) -> Result<()> {
+        let node = self.cluster.node_mut(0);
+        self.earlier_peak = node.memory()?.peak.max(self.earlier_peak);
+        let status = node.stop().await?;
+        ensure!(status.success(), "the node ended with {status}");
+        node.start().await?;
+        node.ready().await?;
+        Ok(())
+    }
+
+    /// The highest resident size of any node. Its guard is that all still run.
     pub(super) fn peak_memory(&mut self, case: &str) -> Result<Row> {
-        let (name, mut peak) = (format!("{case}: peak memory of a node"), 0);
+        let (name, mut peak) = (format!("{case}: peak memory of a node"), self.earlier_peak);
         for index in 0..self.cluster.nodes().len() {
             let node = self.cluster.node_mut(index);
             if let Some(status) = node.process()?.status()? {

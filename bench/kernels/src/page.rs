@@ -13,7 +13,8 @@ use anyhow::{Context as _, Result};
 use crate::{
     parts::{
         AGENT, BROWSER, BUSY_CLUSTER, CAPACITY, CHECKS, CORES, CROWDS, DEFAULT_LIMITS, DEFAULTS, DETAILS, ETCD,
-        GIGABYTE, INTERFACES, LARGE_LIST, MIRRORS, OKVS, PEERS, PUBLISHED, READERS, RECOVERY, SCAN, SIZING,
+        GIGABYTE, INTERFACES, LARGE_LIST, MIRRORS, OKVS, PEERS, POD_CAPACITY, PUBLISHED, READERS, RECOVERY, SCAN,
+        SIZING,
     },
     plot::{Bar, ratios},
     report::{Report, Row},
@@ -123,6 +124,7 @@ pub fn write(report: &Report, root: &Path) -> Result<()> {
         ("machines", list_machines(figures.rows())),
         (LARGE_LIST, tables::figures(&large_lists)),
         beside_peers(DEFAULTS),
+        (POD_CAPACITY, tables::pod_capacity(part(POD_CAPACITY))),
         beside_peers(AGENT),
         beside_peers(INTERFACES),
     ];

@@ -38,9 +38,11 @@ pub const RECOVERY: &str = "recovery";
 pub const CAPACITY: &str = "capacity";
 /// The accuracy of core numbers. Rows are named `CASE: MEASURE`.
 pub const CORES: &str = "cores";
+/// How many rounds a pod takes, under a real memory limit.
+pub const POD_CAPACITY: &str = "pod-capacity";
 
 /// The parts whose rows are kept in `bench/figures.json`.
-pub const PUBLISHED: [&str; 19] = [
+pub const PUBLISHED: [&str; 20] = [
     CHECKS,
     BROWSER,
     SIZING,
@@ -60,6 +62,7 @@ pub const PUBLISHED: [&str; 19] = [
     RECOVERY,
     CAPACITY,
     CORES,
+    POD_CAPACITY,
 ];
 
 /// Rows that only show whether something has become slower or larger. The manual names those that miss a target.
@@ -70,7 +73,5 @@ pub const DEFAULT_LIMITS: &str = "default-limits";
 pub const STEPS: &str = "steps";
 /// Core numbers with a party for each vertex.
 pub const PARTIES: &str = "parties";
-/// How many rounds a pod takes, under a real memory limit.
-pub const POD_CAPACITY: &str = "pod-capacity";
 /// The results of `make bench PARTS=load`.
 pub const LOAD: &str = "load";

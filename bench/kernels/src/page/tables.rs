@@ -56,6 +56,13 @@ pub(super) fn beside_peers(rows: &[&Row]) -> String {
     table(&["measure", "Silhouette", "compared with", "ratio"], rows.iter().map(cells))
 }
 
+/// The cases' results, then the list's latencies, then the peaks of memory. Comparisons with the last release are not published.
+pub(super) fn pod_capacity(mut rows: Vec<&Row>) -> String {
+    rows.retain(|row| row.beside.as_ref().is_none_or(|peer| !peer.starts_with("Silhouette")));
+    rows.sort_by_key(|row| (row.name.contains("peak memory"), row.name.contains("a list in service")));
+    beside_peers(&rows)
+}
+
 /// A row's result and its target, if it has one. A ratio has three digits, since two could hide a narrow miss.
 fn beside_target(row: &Row) -> Option<Vec<String>> {
     let condition = &row.target.as_ref()?.condition;

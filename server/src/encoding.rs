@@ -216,7 +216,7 @@ impl Encodings {
 
     /// Whether each round that this member has stored still has the file of its encoding, so that a restart would find it. Blocks.
     pub(crate) fn have_their_files(&self) -> bool {
-        self.loader.registry.stored().iter().all(|held| {
+        self.loader.registry.expected_on_disk().iter().all(|held| {
             let file = self.loader.files.open_file(held.uid, held.files.encoding);
             file.is_ok_and(|file| file.length() == held.encoding_bytes)
         })

@@ -18,6 +18,8 @@ struct Entry {
     /// Its address changes whenever its files are replaced, which makes earlier checks of them obsolete.
     held: Arc<HeldRound>,
     unstored: Option<Arc<LoadedRound>>,
+    /// Whether it has ever been on disk. If it is unstored nevertheless, it is being repaired, and its pairs may be gone.
+    was_stored: bool,
     /// Whether it has been in memory since this process started, or will fit there at its first query.
     was_loaded: bool,
 }
@@ -68,6 +70,11 @@ impl EncodingRegistry {
         rounds.values().filter(|entry| entry.unstored.is_none()).map(|entry| Arc::clone(&entry.held)).collect()
     }
 
+    /// The held rounds that a restart has to find on disk: those that are stored, and those that are being repaired.
+    pub(super) fn expected_on_disk(&self) -> Vec<Arc<HeldRound>> {
+        self.rounds.read().values().filter(|entry| entry.was_stored).map(|entry| Arc::clone(&entry.held)).collect()
+    }
+
     pub(super) fn len(&self) -> usize {
         self.rounds.read().len()
     }
@@ -90,14 +97,16 @@ impl EncodingRegistry {
 
     pub(super) fn put(&self, held: HeldRound, unstored: Option<Arc<LoadedRound>>) {
         let was_loaded = unstored.is_some() || self.was_loaded(held.uid);
-        let replaced = self.rounds.write().insert(held.uid, Entry { held: Arc::new(held), unstored, was_loaded });
+        let was_stored = unstored.is_none() || self.rounds.read().get(&held.uid).is_some_and(|entry| entry.was_stored);
+        let entry = Entry { held: Arc::new(held), unstored, was_stored, was_loaded };
+        let replaced = self.rounds.write().insert(entry.held.uid, entry);
         drop(replaced);
         self.changed.send_replace(());
     }
 
     pub(super) fn mark_stored(&self, uid: RoundUid) {
         if let Some(entry) = self.rounds.write().get_mut(&uid) {
-            entry.unstored = None;
+            (entry.unstored, entry.was_stored) = (None, true);
         }
     }
 

@@ -163,6 +163,8 @@ async fn a_stopped_member_writes_its_removed_encodings_again_before_it_restarts(
     let content = Content::publish(&cluster).await?;
     let moved = move_away(cluster.node(0)).await?;
     fs::remove_dir_all(moved.join("encodings"))?;
+    // From now until the next attempt, the only copy is in memory.
+    cluster.node(0).logs("could not store the round's encoding").await?;
     fs::rename(moved, cluster.node(0).data())?;
     cluster.node(0).logs(RESTARTING).await?;
     content.check(&cluster).await?;

@@ -17,7 +17,7 @@ use crate::{
         lines::{LINE_BYTES, prefetch},
     },
     solve,
-    solve::{Arena, Dimensions, FreeCells, Rows},
+    solve::{Arena, Dimensions, FreeCells, Rows, System},
     split::{Pairs, Split},
     system::{ShardSystem, Values},
     threads::in_parallel,
@@ -31,8 +31,10 @@ pub(crate) enum Failure {
     DuplicateKey { first: u32, second: u32 },
     /// A shard received more pairs than it has room for.
     Overflow,
-    /// The equations of a shard are not independent, or a dummy has the digest of a key.
+    /// The equations of a shard are not independent, a dummy has the digest of a key, or two sorted records have the same label.
     Singular,
+    /// The caller does not accept the encoding.
+    Refused,
 }
 
 /// What an attempt encodes, and how.
@@ -81,11 +83,25 @@ impl Attempt<'_> {
         entries: &mut Entries,
         arena: &mut Arena,
     ) -> Result<(), Failure> {
+        let mut system = self.system(job.shard, &job.run, split, entries)?;
+        arena.set_row_bytes(job.run.len());
+        let instructions = self.execution.instructions;
+        solve::solve(instructions, &mut system, free_cells, arena, &mut job.rows).map_err(|_| Failure::Singular)
+    }
+
+    /// The equations of a shard's pairs and dummies, for the bytes `run` of its rows.
+    pub(crate) fn system<'s>(
+        &'s self,
+        shard: u32,
+        run: &Range<usize>,
+        split: &'s Split,
+        entries: &'s mut Entries,
+    ) -> Result<impl System + use<'s>, Failure> {
         let shape = self.parameters.shape();
-        let pairs = split.shard(job.shard);
+        let pairs = split.shard(shard);
         let (count, capacity) = (pairs.clone().count(), shape.shard_capacity() as usize);
         let attempt = self.parameters.attempt();
-        let mut digests = SecretStream::new(self.cell_seed, attempt, job.shard, Purpose::DummyDigests, Digest::BYTES);
+        let mut digests = SecretStream::new(self.cell_seed, attempt, shard, Purpose::DummyDigests, Digest::BYTES);
         let dummies = (count..capacity).zip(0..).map(|(_, dummy)| {
             let mut bytes = [0; Digest::BYTES];
             digests.fill(dummy, &mut bytes);
@@ -102,12 +118,9 @@ impl Attempt<'_> {
         if count > capacity {
             return Err(Failure::Overflow);
         }
-        let values = PairValues { pairs: self.pairs, split, layout: shape.rows(), first_byte: job.run.start };
+        let values = PairValues { pairs: self.pairs, split, layout: shape.rows(), first_byte: run.start };
         let instructions = self.execution.instructions;
-        let mut system =
-            ShardSystem::new(self.parameters, job.shard, &job.run, entries, values, self.cell_seed, instructions);
-        arena.set_row_bytes(job.run.len());
-        solve::solve(instructions, &mut system, free_cells, arena, &mut job.rows).map_err(|_| Failure::Singular)
+        Ok(ShardSystem::new(self.parameters, shard, run, entries, values, self.cell_seed, instructions))
     }
 }
 

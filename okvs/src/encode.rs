@@ -65,6 +65,9 @@ pub enum EncodeError {
         /// Size of the encoding's cells in bytes.
         bytes: u64,
     },
+    /// A sorted table was requested for rows without tags. Its labels would show which keys exist.
+    #[error("rows without tags cannot be sorted")]
+    Untagged,
     /// No attempt succeeded.
     #[error(
         "all attempts failed: {overflowing} overflowed a shard, {singular} had a singular band matrix, \
@@ -133,30 +136,36 @@ pub(crate) fn encode_with<F: FreeCells>(
     free_cells: impl Fn(&Parameters, u32, usize) -> F + Sync,
     mut accept: impl FnMut(&Encoding) -> bool,
 ) -> Result<Encoding, EncodeError> {
+    first_success(shape, hash_seed, |parameters| {
+        let attempt = Attempt { pairs, parameters, cell_seed, execution };
+        let cells = attempt.run(|shard, first_byte| free_cells(parameters, shard, first_byte))?;
+        Some(Encoding::new(*parameters, cells)).filter(&mut accept).ok_or(Failure::Refused)
+    })
+}
+
+/// Makes attempts with the parameters of one number after another, and returns the first result.
+pub(crate) fn first_success<T>(
+    shape: &Shape,
+    hash_seed: &HashSeed,
+    mut attempt: impl FnMut(&Parameters) -> Result<T, Failure>,
+) -> Result<T, EncodeError> {
     let (mut overflowing, mut singular, mut refused) = (0, 0, 0);
     for number in 0..MAX_ATTEMPTS {
-        let parameters = Parameters::of_attempt(*shape, *hash_seed, number);
-        let attempt = Attempt { pairs, parameters: &parameters, cell_seed, execution };
-        match attempt.run(|shard, first_byte| free_cells(&parameters, shard, first_byte)) {
-            Ok(cells) => {
-                let encoding = Encoding::new(parameters, cells);
-                if accept(&encoding) {
-                    return Ok(encoding);
-                }
-                refused += 1;
-            }
+        match attempt(&Parameters::of_attempt(*shape, *hash_seed, number)) {
+            Ok(result) => return Ok(result),
             Err(Failure::DuplicateKey { first, second }) => {
                 return Err(EncodeError::DuplicateKey { first: first as usize, second: second as usize });
             }
             Err(Failure::Overflow) => overflowing += 1,
             Err(Failure::Singular) => singular += 1,
+            Err(Failure::Refused) => refused += 1,
         }
     }
     Err(EncodeError::AttemptsExhausted { overflowing, singular, refused })
 }
 
 /// Checks the number of pairs, the lengths of values and the machine's address space.
-fn check(pairs: &dyn Pairs, shape: &Shape) -> Result<(), EncodeError> {
+pub(crate) fn check(pairs: &dyn Pairs, shape: &Shape) -> Result<(), EncodeError> {
     let (capacity, bytes) = (shape.capacity(), shape.cell_bytes());
     if pairs.len() as u64 > capacity {
         return Err(EncodeError::TooManyPairs { pairs: pairs.len(), capacity });

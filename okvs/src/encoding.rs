@@ -167,10 +167,18 @@ pub enum FormatError {
         /// Length that the shape requires, in bytes.
         needed: u64,
     },
+    /// The records of a sorted table are out of order or have no tags, or one of its bands lies outside the table.
+    #[error("sorted table has invalid records")]
+    Records,
 }
 
 /// Returns the file header of an encoding with these parameters.
 pub(crate) fn header(parameters: &Parameters) -> [u8; HEADER_BYTES] {
+    header_with(MAGIC, parameters)
+}
+
+/// The same fields behind another magic number.
+pub(crate) fn header_with(magic: [u8; 8], parameters: &Parameters) -> [u8; HEADER_BYTES] {
     let shape = parameters.shape();
     let layout = match shape.rows() {
         RowLayout::Tagged(ValueLayout::Fixed { .. }) => 0,
@@ -179,7 +187,7 @@ pub(crate) fn header(parameters: &Parameters) -> [u8; HEADER_BYTES] {
     };
     let mut header = [0; HEADER_BYTES];
     let mut writer = Writer { rest: &mut header };
-    writer.put(MAGIC);
+    writer.put(magic);
     writer.put(VERSION.to_le_bytes());
     writer.put(shape.capacity().to_le_bytes());
     writer.put(shape.shards().to_le_bytes());
@@ -200,8 +208,18 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<(Parameters, &[u8]), FormatError> {
 }
 
 fn parse_header(bytes: &[u8], file_bytes: u64) -> Result<Parameters, FormatError> {
+    parse_header_with(MAGIC, Shape::cell_bytes, bytes, file_bytes)
+}
+
+/// Checks the header of a file with this magic number, which `body_bytes` must follow.
+pub(crate) fn parse_header_with(
+    magic: [u8; 8],
+    body_bytes: fn(&Shape) -> u64,
+    bytes: &[u8],
+    file_bytes: u64,
+) -> Result<Parameters, FormatError> {
     let mut reader = Reader { rest: bytes, total: bytes.len() };
-    if reader.take::<8>()? != MAGIC {
+    if reader.take::<8>()? != magic {
         return Err(FormatError::Magic);
     }
     let version = u32::from_le_bytes(reader.take()?);
@@ -235,8 +253,8 @@ fn parse_header(bytes: &[u8], file_bytes: u64) -> Result<Parameters, FormatError
             return Err(FormatError::Plan { field, found, planned });
         }
     }
-    let needed = shape.cell_bytes();
-    for found in [cell_bytes, file_bytes.saturating_sub(HEADER_BYTES as u64)] {
+    let found_body_bytes = file_bytes.saturating_sub(HEADER_BYTES as u64);
+    for (found, needed) in [(cell_bytes, shape.cell_bytes()), (found_body_bytes, body_bytes(&shape))] {
         if found != needed {
             return Err(FormatError::Length { found, needed });
         }

@@ -9,6 +9,8 @@
 //! **not** hide guessable keys: anyone who has the encoding, which contains the hash seed, can test a guess and read
 //! its value.
 //!
+//! A small table that readers download whole does not have to be solved: see [`sorted`].
+//!
 //! # Invariants
 //! - The shape is a function of a public capacity, never of the number of pairs: every shard is filled with dummies.
 //! - An encoding is a deterministic function of the set of pairs, the shape and the two seeds. It depends neither on
@@ -54,6 +56,7 @@ mod seed;
 mod shape;
 pub(crate) mod simd;
 mod solve;
+pub mod sorted;
 mod split;
 mod system;
 mod threads;

@@ -9,9 +9,11 @@ use crate::{
     CellSeed, Encoding, HashSeed, Shape, ValueLayout, encode,
     encode::encode_with,
     entries::{Purpose, SecretStream},
-    probe::Parameters,
+    probe::{Expansion, Parameters},
+    shape::HEADER_BYTES,
     simd::{ExecutionOptions, Instructions},
     solve::FreeCells,
+    sorted,
 };
 
 /// Two-sided normal quantile for `p = 1e-6`.
@@ -164,6 +166,41 @@ fn encodings_of_two_key_sets_cannot_be_told_apart() {
 fn each_key_set_encodes_to_bytes_that_look_uniform() {
     for pairs in [full_round(), tiny_round(), Pairs::new()] {
         assert_eq!(columns(&pairs, 50).deviations_from_uniform(), []);
+    }
+}
+
+fn sorted_number(pairs: &Pairs, number: u8) -> Vec<u8> {
+    sorted::encode(pairs, &shape(), &hash_seed(number), &cell_seed(number)).expect("encodes")
+}
+
+/// Like [`columns`], for sorted tables: of the records, of the bands, and of the solution.
+fn sorted_columns(pairs: &Pairs, first: u8) -> [Columns; 3] {
+    let (row_bytes, records_end) = (shape().row_bytes() as usize, sorted::records_bytes(&shape()) as usize);
+    let band_bytes = size_of::<u32>() + Expansion::of(shape().band_width()).coefficient_bytes;
+    // Sorting spreads the first bytes of labels more evenly than chance would, and gives neighbours the same ones.
+    let (ordered, record_bytes) = (2, row_bytes + 2);
+    let mut columns = [record_bytes - ordered, row_bytes, row_bytes].map(Columns::new);
+    for number in first..first + ENCODINGS {
+        let file = sorted_number(pairs, number);
+        let (records, bands) =
+            (file[HEADER_BYTES..records_end].chunks(record_bytes), file[records_end..].chunks(band_bytes));
+        columns[0].add(&records.flat_map(|record| &record[ordered..]).copied().collect::<Vec<_>>());
+        // The lowest byte of the first row, and coefficients that are never fixed.
+        let random_bytes = |band: &[u8]| [&band[..1], &band[5..][..row_bytes - 1]].concat();
+        columns[1].add(&bands.flat_map(random_bytes).collect::<Vec<_>>());
+        columns[2].add(sorted::solve(&file, |_| true).expect("solves").cells());
+    }
+    columns
+}
+
+#[test]
+fn sorted_tables_of_two_key_sets_cannot_be_told_apart() {
+    let (full, tiny) = (sorted_columns(&full_round(), 0), sorted_columns(&tiny_round(), 100));
+    for (full, tiny) in full.iter().zip(&tiny) {
+        assert_eq!(full.deviations_from(tiny), []);
+    }
+    for [records, _, solution] in [full, tiny] {
+        assert_eq!([records, solution].map(|columns| columns.deviations_from_uniform()), [[], []]);
     }
 }
 

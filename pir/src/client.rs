@@ -14,6 +14,7 @@ mod decryptor;
 mod secret;
 #[cfg(all(test, target_os = "linux", target_arch = "x86_64"))]
 mod steps;
+mod trial;
 
 use std::{fmt, sync::Arc};
 

@@ -18,6 +18,7 @@ use nix::sys::ptrace;
 use nix::sys::signal::{Signal, raise};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, gettid};
+use silhouette_okvs::{CellSeed, HashSeed, Shape, ValueLayout, sorted};
 
 use super::tests::{client, plan, small_hint::small_plan};
 use super::*;
@@ -67,7 +68,7 @@ fn no_secret_changes_which_instructions_run() {
     let traces = trace(thread);
     assert!(child.wait().expect("ends").success());
 
-    assert_eq!(traces.len(), (HINT_SIZES.len() * SUBJECTS.len() + 1) * INPUTS.len());
+    assert_eq!(traces.len(), (HINT_SIZES.len() * SUBJECTS.len() + 2) * INPUTS.len());
     let mut traces = traces.chunks(INPUTS.len());
     let are_alike = |traces: &[Trace]| traces.iter().all(|trace| *trace == traces[0]);
     for hint_size in HINT_SIZES {
@@ -75,6 +76,8 @@ fn no_secret_changes_which_instructions_run() {
             assert!(are_alike(traces), "{subject}, with {hint_size:?} as the size of the hint: {traces:?}");
         }
     }
+    let searches = traces.next().expect("the searches");
+    assert!(are_alike(searches), "a key, while it is searched in a sorted table: {searches:?}");
     let control = traces.next().expect("the negative control");
     assert!(!are_alike(control), "a comparison that ends at the first difference: {control:?}");
 }
@@ -150,7 +153,18 @@ fn what_is_traced() {
         marked(|seed| prepare(seed).query(b"key").1, |pending| pending.open(&answer));
         marked(|key| prepare([2; 32]).query(&key).1, |pending| pending.open(&answer));
     }
+    let records = sorted_records();
+    marked(|key| key, |key| records.get_all(&[key]));
     marked(|input| input, |input| INPUTS[0].iter().zip(&input).all(|(one, other)| black_box(one) == other));
+}
+
+/// A sorted table that has both inputs as keys. So a search with an early exit would take another number of steps for each.
+fn sorted_records() -> sorted::Records {
+    let shape = Shape::plan(1_024, 1, ValueLayout::Fixed { bytes: 8 }).expect("plans");
+    let (hash_seed, cell_seed) = (HashSeed::from_bytes([1; 32]), CellSeed::from_bytes([2; 32]));
+    let mut file = sorted::encode(&INPUTS.map(|key| (key, [7; 8])), &shape, &hash_seed, &cell_seed).expect("encodes");
+    file.truncate(sorted::records_bytes(&shape) as usize);
+    sorted::Records::from_vec(file).expect("valid")
 }
 
 /// Runs something with each input between two marks.

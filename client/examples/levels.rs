@@ -7,22 +7,17 @@ use silhouette_client::{Client, Error, RoundSpec};
 const LOOKUPS: u32 = 4;
 
 /// One step, as one worker makes it.
-async fn exchange(
+async fn step(
     client: &Client,
     worker: &str,
     levels: &[(&str, u64)],
     neighbours: &[&str],
 ) -> Result<Vec<Option<u64>>, Error> {
-    // Every worker asks for the round: the first one starts it, the others get the same one.
-    let spec = RoundSpec::for_workers(2).values_of(8);
-    let round = client.start_round("levels-1", &spec).await?;
-
     // Keys and values are bytes. Publishing the same pairs again changes nothing, so a worker may crash and start over.
     let pairs = levels.iter().map(|(vertex, level)| (*vertex, level.to_le_bytes()));
-    client.publish(round.uid, worker, pairs).await?;
 
-    // Returns once all workers have published and the round is encoded.
-    client.wait(round.uid).await?;
+    // Starts the round unless another worker has, publishes, and waits for all workers.
+    let round = client.exchange("levels-1", &RoundSpec::for_workers(2).values_of(8), worker, pairs).await?;
 
     let answers = client.get_many(round.uid, neighbours.iter().copied()).exactly(LOOKUPS).await?;
     let level = |value: &Vec<u8>| value.as_slice().try_into().map(u64::from_le_bytes).ok();
@@ -33,8 +28,8 @@ async fn exchange(
 async fn main() -> Result<(), Error> {
     let client = Client::builder().endpoint("127.0.0.1:7601").build()?;
     let (first, second) = tokio::try_join!(
-        exchange(&client, "w0", &[("vertex-1", 3), ("vertex-2", 2)], &["vertex-3"]),
-        exchange(&client, "w1", &[("vertex-3", 5)], &["vertex-1", "vertex-4"]),
+        step(&client, "w0", &[("vertex-1", 3), ("vertex-2", 2)], &["vertex-3"]),
+        step(&client, "w1", &[("vertex-3", 5)], &["vertex-1", "vertex-4"]),
     )?;
     println!("w0 reads {first:?}, w1 reads {second:?}");
     Ok(())

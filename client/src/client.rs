@@ -20,8 +20,8 @@ use silhouette_proto::{
 };
 
 use crate::{
-    Agreement, Cluster, Error, GetMany, Limits, Pairs, Publish, Reason, Revision, Round, RoundName, RoundSpec,
-    RoundUid, Series, Shape, Wait, Watch,
+    Agreement, Cluster, Error, Exchange, GetMany, Limits, Mode, Pairs, Publish, Reason, Revision, Round, RoundName,
+    RoundSpec, RoundUid, Series, Shape, Wait, Watch,
     network::{Call, Network, rounds},
     publish::{Chunks, Destination},
     request::with_request_id,
@@ -105,8 +105,13 @@ impl Client {
     }
 
     /// Where a lookup that begins now gets its data.
-    fn source(&self) -> Source {
+    pub(crate) fn source(&self) -> Source {
         Source::new(self, self.network.begin_lookup(None))
+    }
+
+    /// Whether a wait asks for the table of a small round.
+    pub(crate) fn brings_tables(&self) -> bool {
+        self.cache.takes_small_rounds(self.agreement())
     }
 
     /// A clone for a task that this client owns, and that therefore must not keep it alive.
@@ -279,8 +284,6 @@ impl Client {
     /// # async fn run(client: silhouette_client::Client) -> Result<(), silhouette_client::Error> {
     /// let spec = RoundSpec::for_workers(16).plain();
     /// let round = client.start_and_publish("step-1", &spec, "worker-0", [("worker-0", "12")]).await?.round;
-    /// client.wait(round).and_download().await?;
-    /// let values = client.get_many(round, ["worker-1", "worker-2"]).await?;
     /// # Ok(())
     /// # }
     /// ```
@@ -299,14 +302,45 @@ impl Client {
         Publish::new(self.clone(), Destination::Start(id.into(), spec.clone()), worker.into(), chunks)
     }
 
-    /// Waits until a round is Ready, which means that its values can be looked up. A [long wait](Wait::on_long_wait) logs
+    /// Does what [`start_and_publish`](Self::start_and_publish) and [`wait`](Self::wait) do, and returns the Ready round. In a small
+    /// round, all of that takes one call, and the lookups that follow take none.
+    ///
+    /// ```no_run
+    /// use silhouette_client::RoundSpec;
+    ///
+    /// # async fn run(client: silhouette_client::Client) -> Result<(), silhouette_client::Error> {
+    /// let round = client.exchange("step-1", &RoundSpec::for_workers(16), "worker-0", [("worker-0", "12")]).await?;
+    /// let values = client.get_many(round.uid, ["worker-1", "worker-2"]).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Those of [`start_round`](Self::start_round), [`publish`](Self::publish) and [`wait`](Self::wait). After any of them, the call
+    /// may be repeated with the same pairs.
+    pub fn exchange<'a, K, V>(
+        &self,
+        id: impl Into<String>,
+        spec: &RoundSpec,
+        worker: impl Into<String>,
+        pairs: impl IntoIterator<Item = (K, V)>,
+    ) -> Exchange<'a>
+    where
+        K: Into<Vec<u8>>,
+        V: Into<Vec<u8>>,
+    {
+        Exchange::new(self.clone(), self.start_and_publish(id, spec, worker, pairs))
+    }
+
+    /// Waits until a round is Ready, which means that its values can be looked up. A small round is downloaded in the same call, so that
+    /// its lookups need none. A [long wait](Wait::on_long_wait) logs
     /// which workers are missing. If the round was sealed without some of them, [`Round::workers`] has those that published.
     ///
     /// # Errors
     /// [`Error::RoundFailed`] or [`Error::RoundGone`] if the round will never be Ready; [`Error::TimedOut`] after
     /// [`Wait::timeout`].
     pub fn wait<'a>(&self, round: RoundUid) -> Wait<'a> {
-        Wait::new(self, round)
+        Wait::new(self, round, None)
     }
 
     /// Watches a round: returns its current state, then each change.
@@ -477,6 +511,13 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] with `ROUND_NOT_READY`, `ROUND_FAILED` or `ROUND_NOT_FOUND`.
     pub async fn shape(&self, round: impl Into<RoundName>) -> Result<Shape, Error> {
-        Ok(with_request_id(self.source().describe(&round.into())).await?.latest_shape())
+        Ok(with_request_id(self.source().describe(&round.into(), Mode::Pir)).await?.latest_shape())
+    }
+
+    /// For `silhouettectl`, which needs the type of the values before it looks keys up in this mode. Unlike [`Client::shape`], this does
+    /// not make a node solve a small round, so the result may have no figures about the table.
+    #[doc(hidden)]
+    pub async fn shape_for_lookups(&self, round: impl Into<RoundName>, mode: Mode) -> Result<Shape, Error> {
+        Ok(with_request_id(self.source().describe(&round.into(), mode)).await?.latest_shape())
     }
 }

@@ -82,6 +82,7 @@ mod client;
 mod cluster;
 mod compute;
 mod error;
+mod exchange;
 mod identifier;
 pub mod lists;
 mod network;
@@ -103,6 +104,7 @@ pub use cluster::{
     LoggedChange, Member, MemberState, NodeStatus, Recovery, Term, Upgrade,
 };
 pub use error::Error;
+pub use exchange::Exchange;
 pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid};
 pub use network::{Address, Agreement, Progress};
 pub use publish::{Publish, Published};

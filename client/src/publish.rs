@@ -11,8 +11,10 @@ use std::{
 };
 
 pub(crate) use chunks::Chunks;
-use silhouette_proto::v1::{self, EncodedBatch, PublishBatchRequest, encoded_batch};
+use futures_util::TryFutureExt as _;
+use silhouette_proto::v1::{self, EncodedBatch, ExchangeRequest, PublishBatchRequest, encoded_batch};
 use stream::Upload;
+use tonic::Code;
 
 use crate::{
     Client, Error, Progress, Reason, RoundSpec, RoundUid,
@@ -20,6 +22,7 @@ use crate::{
     request,
     request::with_request_id,
     rounds::read_uid,
+    watch::OpenStream,
 };
 
 /// The result of a publication.
@@ -52,6 +55,24 @@ pub(crate) enum Destination {
     Start(String, RoundSpec),
 }
 
+/// The call that carries a publication of at most one chunk.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum BatchCall {
+    Publish,
+    /// Its stream goes on as a watch.
+    Exchange {
+        with_table: bool,
+    },
+}
+
+/// An acknowledged publication.
+struct Receipt {
+    round: RoundUid,
+    published: v1::Published,
+    /// The rest of its `Exchange`.
+    stream: Option<OpenStream>,
+}
+
 impl<'a> Publish<'a> {
     pub(crate) fn new(client: Client, destination: Destination, worker: String, chunks: Chunks) -> Self {
         Self { client, destination, worker, chunks, observe: Box::new(|_| ()) }
@@ -63,7 +84,8 @@ impl<'a> Publish<'a> {
         self
     }
 
-    async fn run(mut self) -> Result<Published, Error> {
+    /// Publishes the pairs. If that took an `Exchange`, returns its stream too.
+    pub(crate) async fn run(mut self, call: BatchCall) -> Result<(Published, Option<OpenStream>), Error> {
         let network = Arc::clone(&self.client.network);
         let (pairs, total) = (self.chunks.pairs(), self.chunks.bytes_before(self.chunks.len()));
         (self.observe)(Progress { done: 0, total });
@@ -71,20 +93,21 @@ impl<'a> Publish<'a> {
         network.find_leader().await;
         network.refresh_if_due();
         let id = request::random_bytes()?;
-        let (round, v1::Published { already, unchecked }) =
-            if let Some(done) = self.try_batch(&mut attempts, id).await? {
+        let Receipt { round, published: v1::Published { already, unchecked }, stream } =
+            if let Some(done) = self.try_batch(&mut attempts, id, call).await? {
                 done
             } else {
                 // Boxed, so that the future of a small publication stays small.
                 let round = Box::pin(self.round(&mut attempts)).await?;
                 let upload = Upload::new(network, round, self.worker.clone(), id, self.chunks);
-                (round, Box::pin(upload.run(attempts.into_upload(), &mut self.observe)).await?)
+                let published = Box::pin(upload.run(attempts.into_upload(), &mut self.observe)).await?;
+                Receipt { round, published, stream: None }
             };
         if unchecked {
             return Err(not_compared(&self.worker));
         }
         (self.observe)(Progress { done: total, total });
-        Ok(Published { round, pairs, already })
+        Ok((Published { round, pairs, already }, stream))
     }
 
     /// Sends a publication of at most one chunk in a single call. That is tried once: streams are better at waiting for a
@@ -93,7 +116,8 @@ impl<'a> Publish<'a> {
         &mut self,
         attempts: &mut RetryingCall,
         id: [u8; 16],
-    ) -> Result<Option<(RoundUid, v1::Published)>, Error> {
+        call: BatchCall,
+    ) -> Result<Option<Receipt>, Error> {
         if self.chunks.len() > 1 {
             return Ok(None);
         }
@@ -109,8 +133,21 @@ impl<'a> Publish<'a> {
             chunks_digest: self.chunks.chunks_digest(),
         };
         let request = PublishBatchRequest { worker: self.worker.clone(), encoded: Some(batch), ..Default::default() };
-        let response = attempts.try_once(async |connection| rounds(connection).publish_batch(request).await).await?;
-        let Some(v1::PublishBatchResponse { already, unchecked, round_uid }) = response else { return Ok(None) };
+        let Some((link, connection)) = attempts.try_to_connect().await? else { return Ok(None) };
+        let sending = async {
+            if let BatchCall::Exchange { with_table } = call {
+                let request = ExchangeRequest { publication: Some(request.clone()), with_table };
+                match OpenStream::exchange(&link, connection.clone(), request).await {
+                    // The node has not been upgraded yet.
+                    Err(status) if status.code() == Code::Unimplemented => {}
+                    outcome => return outcome.map(|(response, stream)| (response, Some(stream))),
+                }
+            }
+            Ok((rounds(connection).publish_batch(request).await?.into_inner(), None))
+        };
+        // Boxed, or the future of a publication would have room for it several times.
+        let Some((response, stream)) = attempts.attempt(&link, Box::pin(sending)).await? else { return Ok(None) };
+        let v1::PublishBatchResponse { already, unchecked, round_uid } = response;
         let round = match &self.destination {
             Destination::Round(uid) => *uid,
             Destination::Start(_, spec) => {
@@ -119,7 +156,7 @@ impl<'a> Publish<'a> {
                 uid
             }
         };
-        Ok(Some((round, v1::Published { already, unchecked })))
+        Ok(Some(Receipt { round, published: v1::Published { already, unchecked }, stream }))
     }
 
     /// The round to open a stream for. It is started within the same `attempts`, which know whether an answer was lost.
@@ -153,7 +190,7 @@ impl<'a> IntoFuture for Publish<'a> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'a>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        with_request_id(self.run())
+        with_request_id(self.run(BatchCall::Publish).map_ok(|(published, _)| published))
     }
 }
 

@@ -28,7 +28,6 @@ use std::fmt;
 pub(crate) use cache::{CachedList, RoundCache};
 pub(crate) use cached_round::CachedRound;
 pub(crate) use delivery::Delivery;
-pub(crate) use download::download_when_ready;
 pub(crate) use lists::choose_list;
 pub use lookups::GetMany;
 pub(crate) use lookups::check_room_for_keys;
@@ -44,7 +43,7 @@ use crate::{Client, Downloads, Error, Progress, RoundUid, RowType, ValueType};
 
 /// A round's description exactly as a node sends it, for a manifest.
 pub(crate) async fn describe_for_manifest(client: &Client, round: RoundUid) -> Result<v1::Shape, Error> {
-    let (request, route) = (agreement::request_for(&round.into()), client.network.begin_lookup(None));
+    let (request, route) = (agreement::request_for(&round.into(), false), client.network.begin_lookup(None));
     let shape =
         agreement::ask(&client.network, client.agreement(), route, &request, |response| Ok(response.shape)).await?;
     let shape = shape.filter(|shape| shape.round_uid == round.to_string());
@@ -63,8 +62,8 @@ pub(crate) async fn download_table(
         .await?
     {
         download::Download::Table(encoding) => Ok(encoding),
-        download::Download::Plain(_) => {
-            Err(Error::inconsistent("the round's description", "it says that the round is plain"))
+        download::Download::Plain(_) | download::Download::Sorted(_) => {
+            Err(Error::inconsistent("the round's description", "it says that the round has no table"))
         }
     }
 }
@@ -155,7 +154,7 @@ impl fmt::Debug for Answers {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum Mode {
-    /// By a download if that takes at most 1.5 times the bytes of queries, given the round's shape and the padded number of keys. A
+    /// By a download if the round is small, or if that takes at most 1.5 times the bytes of queries for the padded number of keys. A
     /// list is downloaded only if that takes fewer bytes. Once many small calls add up to the bytes of a download, it runs in the
     /// background, and they query until it is complete. Nothing is downloaded that does not fit into
     /// [the cache](crate::ClientBuilder::cache_bytes).

@@ -16,10 +16,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::{
-    Agreement, Client, Error, Phase, Reason, Round, RoundUid, Watch, request::with_request_id,
-    retrieval::download_when_ready,
-};
+use crate::{Client, Error, Phase, Reason, Round, RoundUid, Watch, request::with_request_id, watch::OpenStream};
 
 /// The first and the longest pause between two reminders. A log should show a late worker soon, but stay short if the
 /// wait takes a week.
@@ -29,11 +26,21 @@ const PAUSES: [Duration; 2] = [Duration::from_secs(10), Duration::from_hours(1)]
 #[must_use = "it waits when it is awaited"]
 pub struct Wait<'a> {
     status: Status,
-    downloads: bool,
+    /// The rest of the `Exchange` that has published this worker's pairs.
+    stream: Option<OpenStream>,
+    download: Download,
     observes_workers: bool,
     time_limit: Option<Duration>,
     observe: Box<dyn FnMut(&Round) + Send + 'a>,
     remind: Box<dyn FnMut(&str) + Send + 'a>,
+}
+
+/// Which rounds a wait downloads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Download {
+    Never,
+    IfSmall,
+    Always,
 }
 
 /// What is known about the round that is waited for.
@@ -46,10 +53,11 @@ struct Status {
 }
 
 impl<'a> Wait<'a> {
-    pub(crate) fn new(client: &Client, uid: RoundUid) -> Self {
+    pub(crate) fn new(client: &Client, uid: RoundUid, stream: Option<OpenStream>) -> Self {
         Self {
             status: Status { client: client.listing_only(None), uid, names: Arc::default(), latest: Mutex::default() },
-            downloads: false,
+            stream,
+            download: Download::IfSmall,
             observes_workers: false,
             time_limit: None,
             observe: Box::new(|_| ()),
@@ -64,10 +72,16 @@ impl<'a> Wait<'a> {
         self
     }
 
-    /// Says that the round will be [downloaded](crate::Mode::Download) next. If it becomes Ready within a moment, the call
-    /// that waits then also brings the encoding, and the lookups that follow need no call.
+    /// [Downloads](crate::Mode::Download) the round once it is Ready, even if it is not small, so that the lookups that follow need no
+    /// call. The timeout does not apply to that. If the download fails, those lookups try again, and report the error.
     pub fn and_download(mut self) -> Self {
-        self.downloads = true;
+        self.download = Download::Always;
+        self
+    }
+
+    /// Does not download even a small round, for a program that will not read it.
+    pub fn without_download(mut self) -> Self {
+        self.download = Download::Never;
         self
     }
 
@@ -85,7 +99,8 @@ impl<'a> Wait<'a> {
         self
     }
 
-    /// Like [`on_change`](Self::on_change), but [without the names of workers](crate::Watch::without_workers).
+    /// Like [`on_change`](Self::on_change), but [without the names of workers](crate::Watch::without_workers). If the round is
+    /// Ready within half a second, that is the only state that the callback gets.
     pub fn on_progress(mut self, observe: impl FnMut(&Round) + Send + 'a) -> Self {
         self.observes_workers = false;
         self.observe = Box::new(observe);
@@ -100,11 +115,16 @@ impl<'a> Wait<'a> {
     }
 
     async fn run(self) -> Result<Round, Error> {
-        let Self { status, downloads, observes_workers, time_limit, mut observe, mut remind } = self;
+        let Self { status, stream, download, observes_workers, time_limit, mut observe, mut remind } = self;
+        let Status { client, uid, .. } = &status;
+        let watch = client.watch(*uid).with_table(download != Download::Never && client.brings_tables());
+        // The stream of an exchange has no names, and would fill its window if it stayed open.
+        let stream = stream.filter(|_| !observes_workers);
+        let watch = if observes_workers { watch } else { watch.until_ready(stream) };
         let waiting = async {
             select! {
                 biased;
-                ready = status.until_ready(downloads, observes_workers, &mut observe) => ready,
+                ready = status.until_ready(watch, &mut observe) => ready,
                 // On the heap, since every wait would otherwise grow by a call that is rarely made.
                 never = Box::pin(status.keep_reminding(&mut remind)) => match never {},
             }
@@ -122,33 +142,29 @@ impl<'a> Wait<'a> {
         if let Some(warning) = ready.describe_early_sealing() {
             tracing::warn!("{warning}");
         }
+        if download == Download::Always
+            && let Err(error) = Box::pin(client.source().download_round(*uid)).await
+        {
+            tracing::debug!(%error, "could not download the round in advance");
+        }
         Ok(ready)
     }
 }
 
 impl Status {
-    async fn until_ready(
-        &self,
-        downloads: bool,
-        observes_workers: bool,
-        observe: &mut (dyn FnMut(&Round) + Send),
-    ) -> Result<Round, Error> {
-        let client = &self.client;
-        // A client that believes only a majority does not let one node say how much there is to download.
-        if downloads
-            && client.agreement() == Agreement::AnyNode
-            && let Some(round) = download_when_ready(&client.network, &client.cache, self.uid).await
-        {
-            observe(&round);
-            return Ok(round);
-        }
-        let mut watch =
-            if observes_workers { client.watch(self.uid) } else { client.watch(self.uid).without_workers() };
+    async fn until_ready(&self, mut watch: Watch, observe: &mut (dyn FnMut(&Round) + Send)) -> Result<Round, Error> {
         while let Some((round, is_deleted)) = self.next_state(&mut watch).await? {
             observe(&round);
             match round.phase {
                 _ if is_deleted => {}
-                Phase::Ready => return Ok(round),
+                Phase::Ready => {
+                    if let Some(Err(error)) =
+                        watch.take_table().map(|table| self.client.source().accept_table(self.uid, table))
+                    {
+                        tracing::warn!(%error, "discarded the table that a node sent");
+                    }
+                    return Ok(round);
+                }
                 Phase::Failed => {
                     let why = round.failure.unwrap_or_else(|| "no reason given".to_owned());
                     return Err(Error::RoundFailed { round: round.id, why, request: None });
@@ -186,6 +202,13 @@ impl Status {
     }
 
     async fn timed_out(&self, after: Duration) -> Error {
+        // A watch says nothing at first.
+        if self.latest.lock().is_none()
+            && let Ok(round) =
+                timeout(self.client.network.settings().connect_timeout, self.client.get_round(self.uid)).await
+        {
+            *self.latest.lock() = round.ok().filter(|round| matches!(round.phase, Phase::Open | Phase::Sealed));
+        }
         let cause = self.describe_late_workers().await.or_else(|| {
             let latest = self.latest.lock();
             latest.as_ref().map(|round| {

@@ -1,17 +1,20 @@
 //! Watches the changes of a round.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, mem, sync::Arc};
 
-use silhouette_proto::v1::{WatchRoundRequest, WatchRoundResponse};
+use silhouette_proto::v1::{
+    ExchangeRequest, ExchangeResponse, PublishBatchResponse, SmallTable, WatchRoundRequest, WatchRoundResponse,
+    exchange_response::Event,
+};
 use tokio::{
     select,
     time::{Instant, timeout},
 };
-use tonic::Streaming;
+use tonic::{Status, Streaming};
 
 use crate::{
     Error, Phase, RequestId, Round, RoundUid,
-    network::{Call, Failure, Link, Network, RetryingCall, rounds},
+    network::{Call, Connection, Failure, Link, Network, RetryingCall, rounds},
     request::with_given_request_id,
 };
 
@@ -59,11 +62,18 @@ impl RoundChange {
 /// Watches a round: returns its current state, then each change. If the stream breaks, the watch resumes at another
 /// node without repeating changes.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "most are fields of its request")]
 pub struct Watch {
     network: Arc<Network>,
     round: RoundUid,
     after: Revision,
     omit_workers: bool,
+    /// Whether its next stream may be quiet until the round is Ready. Only the first one is: a node without a leader accepts such a
+    /// stream, so opening it again and again would look like progress.
+    until_ready: bool,
+    with_table: bool,
+    /// What a node has attached to the latest change.
+    table: Option<Box<SmallTable>>,
     /// The watch is a single call, even if its stream is opened several times.
     request: RequestId,
     stream: Option<OpenStream>,
@@ -72,10 +82,44 @@ pub struct Watch {
 }
 
 #[derive(Debug)]
-struct OpenStream {
+pub(crate) struct OpenStream {
     link: Arc<Link>,
     since: Instant,
-    changes: Streaming<WatchRoundResponse>,
+    changes: Changes,
+}
+
+#[derive(Debug)]
+enum Changes {
+    OfWatch(Streaming<WatchRoundResponse>),
+    OfExchange(Streaming<ExchangeResponse>),
+}
+
+impl OpenStream {
+    /// Calls `Exchange`, and returns the acknowledgement of its publication and the rest of its stream.
+    pub(crate) async fn exchange(
+        link: &Arc<Link>,
+        connection: Connection,
+        request: ExchangeRequest,
+    ) -> Result<(PublishBatchResponse, Self), Status> {
+        let mut events = rounds(connection).exchange(request).await?.into_inner();
+        let Some(Event::Published(response)) = events.message().await?.and_then(|first| first.event) else {
+            return Err(Status::unknown("the node has not acknowledged the publication"));
+        };
+        Ok((response, Self { link: Arc::clone(link), since: Instant::now(), changes: Changes::OfExchange(events) }))
+    }
+}
+
+impl Changes {
+    async fn next(&mut self) -> Result<Option<WatchRoundResponse>, Status> {
+        match self {
+            Self::OfWatch(changes) => changes.message().await,
+            Self::OfExchange(events) => match events.message().await?.map(|message| message.event) {
+                Some(Some(Event::Change(change))) => Ok(Some(*change)),
+                Some(_) => Err(Status::unknown("the node has sent an event that is not a change of the round")),
+                None => Ok(None),
+            },
+        }
+    }
 }
 
 impl Watch {
@@ -85,6 +129,9 @@ impl Watch {
             round,
             after,
             omit_workers: false,
+            until_ready: false,
+            with_table: false,
+            table: None,
             request: RequestId::random(),
             stream: None,
             attempts: None,
@@ -98,6 +145,21 @@ impl Watch {
     pub fn without_workers(mut self) -> Self {
         self.omit_workers = true;
         self
+    }
+
+    /// For a wait that needs neither names nor early changes. It begins with the rest of its `Exchange`, if it has one.
+    pub(crate) fn until_ready(self, stream: Option<OpenStream>) -> Self {
+        Self { omit_workers: true, until_ready: stream.is_none(), stream, ..self }
+    }
+
+    /// Asks for the table of a small round, or not.
+    pub(crate) fn with_table(self, with_table: bool) -> Self {
+        Self { with_table, ..self }
+    }
+
+    /// The table that came with the latest change, if it was asked for.
+    pub(crate) fn take_table(&mut self) -> Option<SmallTable> {
+        self.table.take().filter(|_| self.with_table).map(|table| *table)
     }
 
     /// Waits for the next change. Returns `None` after the last one, when the round was deleted or has expired.
@@ -120,7 +182,7 @@ impl Watch {
             let message = async {
                 select! {
                     biased;
-                    message = open.changes.message() => message.map_err(|status| Failure::from_status(&status)),
+                    message = open.changes.next() => message.map_err(|status| Failure::from_status(&status)),
                     // A node that was paused or cut off keeps its connections open, but answers no ping.
                     () = open.link.quiet_for(time_limit) => Err(Failure::silent(time_limit)),
                 }
@@ -150,6 +212,7 @@ impl Watch {
         }
         let change = RoundChange { revision, round: Round::from_response(response.round)?, deleted: response.deleted };
         self.after = revision;
+        self.table = response.table;
         self.ended = change.is_last();
         Ok(Some(change))
     }
@@ -160,6 +223,8 @@ impl Watch {
             round_uid: self.round.to_string(),
             after_revision: self.after.0,
             omit_workers: self.omit_workers,
+            until_ready: mem::take(&mut self.until_ready),
+            with_table: self.with_table,
         };
         let network = &self.network;
         let attempts = self.attempts.get_or_insert_with(|| {
@@ -170,7 +235,11 @@ impl Watch {
             let request = request.clone();
             let opened = async move { rounds(connection).watch_round(request).await };
             if let Some(response) = attempts.attempt(&link, opened).await? {
-                return Ok(OpenStream { link, since: Instant::now(), changes: response.into_inner() });
+                return Ok(OpenStream {
+                    link,
+                    since: Instant::now(),
+                    changes: Changes::OfWatch(response.into_inner()),
+                });
             }
         }
     }

@@ -148,6 +148,7 @@ impl ListChoice {
             accepts_plain: false,
             as_list: true,
             accepts_hashed: true,
+            accepts_sorted: false,
             known_manifest_digest: digest.unwrap_or_default(),
         }
     }

@@ -52,6 +52,12 @@ pub mod v1 {
 /// The header with which a mirror marks its descriptions of rounds and its answers to queries.
 pub const MIRROR_HEADER: &str = "silhouette-mirror";
 
+/// A table of up to this size is small: clients download it rather than query it, so nodes [sort](v1::Shape::sorted) it instead of solving it.
+pub const SMALL_TABLE_BYTES: u64 = 256 << 10;
+
+/// The greatest size of the encoding in a [`v1::SmallTable`].
+pub const MAX_ATTACHED_BYTES: u64 = 1 << 20;
+
 /// How the id of a cluster begins if a recovery has founded it.
 pub const RECOVERED_CLUSTER_PREFIX: &str = "recovered-";
 

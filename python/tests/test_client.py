@@ -436,3 +436,23 @@ def test_only_a_plain_round_is_listed(client: Client) -> None:
     with pytest.raises(SilhouetteError, match="plain=True") as refused:
         client.pairs(client.wait(private))
     assert refused.value.reason == "ROUND_NOT_PLAIN"
+
+
+def test_an_exchange_waits_for_all_workers_and_can_be_repeated(client: Client) -> None:
+    spec = RoundSpec(workers=["ann", "bob"], value_type=float)
+    with pytest.raises(TimedOutError, match="bob"):
+        client.exchange("exchanged", spec, "ann", {"a": 1}, timeout=0.1)
+
+    async def bob() -> Round:
+        return await connect_async(client._endpoints).exchange("exchanged", spec, "bob", pd.Series({"b": 0.5}))
+
+    assert asyncio.run(bob()).workers_published == 2
+    assert client.get_many(client.exchange("exchanged", spec, "ann", {"a": 1}), ["a", "b"]) == [1.0, 0.5]
+    with pytest.raises(RefusedError, match="different"):
+        client.exchange("exchanged", spec, "ann", {"a": 2})
+
+
+def test_an_exchange_with_values_of_the_wrong_type_starts_no_round(client: Client) -> None:
+    with pytest.raises(SilhouetteError, match="numbers need a round that records their type"):
+        client.exchange("untyped-exchange", RoundSpec(workers=1), "worker-0", {"a": 1})
+    assert "untyped-exchange" not in [round.id for round in client.list_rounds()]

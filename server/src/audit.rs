@@ -6,6 +6,7 @@
 //! - Refusals beyond a rate are only counted. Changes are never dropped: while too many lines wait, the node refuses
 //!   further changes.
 //! - The leader writes the line of a forwarded call, since the member that forwarded it may not survive it.
+//! - An `Exchange` has the lines of the calls that it stands for. That of its publication does not wait for the round.
 
 use std::sync::{
     Arc,
@@ -77,7 +78,15 @@ impl AuditLog {
     /// Begins the record of a call. `action` must not be text of the caller's choice.
     pub(crate) fn begin(self: &Arc<Self>, action: &str, request_id: String, facts: Facts) -> AuditedCall {
         let is_change = CHANGES.contains(&action);
-        AuditedCall { log: Arc::clone(self), action: action.to_owned(), is_change, request_id, facts, is_over: false }
+        let (log, action) = (Arc::clone(self), action.to_owned());
+        AuditedCall { log, action, is_change, request_id, facts, is_over: false, next_action: None }
+    }
+
+    /// Begins the record of an `Exchange`.
+    pub(crate) fn begin_exchange(self: &Arc<Self>, request_id: String, facts: Facts) -> AuditedCall {
+        let mut call = self.begin("PublishBatch", request_id, facts);
+        call.next_action = Some("WatchRound");
+        call
     }
 
     /// Records a refusal that belongs to no client's call.
@@ -131,6 +140,8 @@ pub(crate) struct AuditedCall {
     request_id: String,
     facts: Facts,
     is_over: bool,
+    /// The read that the call goes on as, once its response has begun.
+    next_action: Option<&'static str>,
 }
 
 /// How a call has ended.
@@ -155,7 +166,7 @@ impl AuditedCall {
 
     /// Ends the call if these headers or trailers contain its status.
     pub(crate) fn end_with(&mut self, headers: &HeaderMap) {
-        let Some(status) = Status::from_header_map(headers) else { return };
+        let Some(status) = Status::from_header_map(headers) else { return self.begin_next_action() };
         let reason = status.get_details_error_info().and_then(|info| Reason::from_name(&info.reason));
         self.end(&match (status.code(), reason) {
             (Code::Ok, _) => End::Done,
@@ -167,6 +178,14 @@ impl AuditedCall {
             (_, Some(reason)) => End::Refused(reason.as_str()),
             (code, None) => End::Refused(code_name(code)),
         });
+    }
+
+    fn begin_next_action(&mut self) {
+        let Some(action) = self.next_action.take() else { return };
+        self.end(&End::Done);
+        (self.action, self.is_change, self.is_over) = (action.to_owned(), false, false);
+        let mut facts = self.facts.record();
+        (facts.is_forwarded, facts.has_started_round) = (false, false);
     }
 
     /// Ends a call that the node has cut off, because its caller's rights have changed.

@@ -26,7 +26,7 @@ use tonic::{Code, Status, body::Body as RequestBody};
 use tower::{Layer, Service};
 
 use crate::{
-    access::{Access, CutOff, DOWNLOAD_METHOD, Facts, LOOKUP_METHODS, Protection},
+    access::{Access, CutOff, DOWNLOAD_METHOD, EXCHANGE_METHOD, Facts, LOOKUP_METHODS, Protection, WATCH_METHOD},
     audit::{AuditLog, AuditedCall},
     date_header::with_date,
     error::ApiError,
@@ -34,7 +34,7 @@ use crate::{
     telemetry::{CallSpan, CountedCall, Metrics},
 };
 
-/// Methods of library services whose streams stay open for as long as the caller likes. `WatchRound` ends its own
+/// Methods of library services whose streams stay open for as long as the caller likes. `WatchRound` and `Exchange` end their own
 /// streams.
 const ENDLESS_STREAMS: [&str; 3] = [
     "/grpc.health.v1.Health/Watch",
@@ -127,7 +127,10 @@ impl CallLayer {
             call.permits = clients.limits.admit_health_check(request)?;
             return Ok(None);
         }
-        let audited = call.audited.insert(self.audit.begin(self.action(path), span.request_id(), facts.clone()));
+        let audited = call.audited.insert(match path {
+            EXCHANGE_METHOD => self.audit.begin_exchange(span.request_id(), facts.clone()),
+            _ => self.audit.begin(self.action(path), span.request_id(), facts.clone()),
+        });
         let is_anonymous = self.is_anonymous(&protection, request);
         // A proxy in front of a public list may end TLS. Such a call has no credentials that it could expose.
         let is_public = is_anonymous && self.is_for_browsers && self.access.admits_anyone();
@@ -151,6 +154,9 @@ impl CallLayer {
         }
         let stop = || clients.stop.clone().cancelled_owned().map(|()| ApiError::Draining).boxed();
         (call.permits, call.cut_off) = (permits, cut_off.or_else(|| ENDLESS_STREAMS.contains(&path).then(stop)));
+        if [WATCH_METHOD, EXCHANGE_METHOD].contains(&path) {
+            clients.limits.share_with_service(request, &mut call.permits);
+        }
         request.extensions_mut().insert(caller.with_anonymity(is_anonymous));
         let time_limit = if self.is_for_browsers { Duration::MAX } else { clients.request_timeout };
         Ok(transfer.map(|transfer| Arrival { clients: Arc::clone(clients), transfer, is_anonymous, time_limit }))

@@ -1,14 +1,15 @@
 //! The encodings of rounds: this member makes, fetches, stores and serves them.
 //!
 //! ```text
-//!   state ──view──> work (pure) ──┬──> encoder   one round in each of three lanes, in seal order
+//!   state ──view──> work (pure) ──┬──> encoder   one job in each of three lanes, in seal order
 //!     ^                  ^        ├──> fetcher   Ready rounds that this member lacks, from other members
 //!     │ applied          │ made,  ├──> reporter  reports that the state does not have yet
 //!     │                  │ fetched└──> eraser    keys and files of ended rounds
 //!  consensus           reconciler ──> registry of held rounds, files <── loader <── calls
 //! ```
 //!
-//! Tables in memory are only a cache of their files. Encoder, fetcher and loader take their memory from one pool.
+//! Tables in memory are only a cache of their files. Encoder, fetcher and loader take their memory from one pool. A small
+//! round is only sorted, and the [solver] makes its table when a client first needs that.
 //!
 //! # Invariants
 //! - Raft never waits for this module: the reconciler reads the applied state and proposes reports like any other
@@ -41,6 +42,7 @@ mod registry;
 mod rehash;
 mod repair;
 mod reporter;
+mod solver;
 mod stored_file;
 mod unstored;
 mod work;
@@ -66,6 +68,8 @@ use pool::Pool;
 pub use recipe::{DecryptedChunks, Pairs, Recipe, RecipeError};
 use reconciler::EncodingReconciler;
 pub(crate) use rehash::is_intact_in_memory;
+use silhouette_pir::Plan;
+pub(crate) use solver::SolverError;
 use tokio::sync::{mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -147,6 +151,16 @@ impl Encodings {
     /// The tables of held rounds, which are loaded if necessary; `None` if one cannot be. If the caller goes away, the load goes on.
     pub(crate) async fn tables(&self, rounds: &[Arc<HeldRound>]) -> Option<Vec<Arc<LoadedRound>>> {
         self.loader.tables(rounds).await
+    }
+
+    /// The table of a sorted round with this plan, which is solved if necessary.
+    pub(crate) async fn solution(&self, held: &Arc<HeldRound>, plan: Plan) -> Result<Arc<LoadedRound>, SolverError> {
+        self.loader.solution(held, plan).await.inspect_err(|error| {
+            if matches!(error, SolverError::Unsolvable(_) | SolverError::Miscomputed) {
+                tracing::error!(uid = %held.uid, %error, "cannot solve a sorted round; it can only be downloaded here");
+                self.damages.count(DamagedPart::OwnEncoding);
+            }
+        })
     }
 
     /// Returns the rest of a file from `offset` on, in parts of `part_bytes`, without loading its round.

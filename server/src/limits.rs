@@ -19,6 +19,7 @@ pub(crate) mod connections;
 mod download;
 mod shared;
 mod transfer;
+mod waiting;
 
 use std::{
     net::{IpAddr, Ipv6Addr},
@@ -37,9 +38,10 @@ use prometheus_client::metrics::gauge::Gauge;
 use shared::{Share, SharedLimit};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub(crate) use transfer::{Transfer, discard};
+pub(crate) use waiting::WaitingPermits;
 
 use crate::{
-    access::{DOWNLOAD_METHOD, FORWARDED},
+    access::{DOWNLOAD_METHOD, EXCHANGE_METHOD, FORWARDED, WATCH_METHOD},
     config::{LimitsSection, RESERVED_CONNECTIONS},
     error::{ApiError, NodeLimit},
     telemetry::Metrics,
@@ -72,6 +74,7 @@ pub(crate) struct Permits {
     permit: Option<Permit>,
     share: Option<Share>,
     download: Option<AnonymousDownload>,
+    waiting: Option<WaitingPermits>,
 }
 
 impl Permits {
@@ -224,7 +227,7 @@ impl Class {
     fn of(path: &str) -> Self {
         match path {
             "/silhouette.v1.Rounds/PublishValues" => Self::Publication,
-            "/silhouette.v1.Rounds/WatchRound" => Self::Watch,
+            WATCH_METHOD => Self::Watch,
             "/grpc.health.v1.Health/Watch"
             | "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
             | "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo" => Self::PublicStream,
@@ -238,10 +241,12 @@ impl Class {
     }
 
     /// Whether members forward such calls to their leader: writes and administrators' calls. Watches and lookups are
-    /// answered by the member that receives them.
+    /// answered by the member that receives them, which forwards only the publication of an `Exchange`.
     fn is_forwarded(self, path: &str) -> bool {
         let is_of = |service| path.strip_prefix(service).is_some_and(|rest| rest.starts_with('/'));
-        self != Self::Watch && (is_of("/silhouette.v1.Rounds") || is_of("/silhouette.v1.Cluster"))
+        self != Self::Watch
+            && path != EXCHANGE_METHOD
+            && (is_of("/silhouette.v1.Rounds") || is_of("/silhouette.v1.Cluster"))
     }
 }
 

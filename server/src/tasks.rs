@@ -15,7 +15,7 @@ use std::{
 pub(crate) use rounds::observe_rounds;
 use tokio::{
     select,
-    task::{Id, JoinSet},
+    task::{Id, JoinError, JoinSet},
     time::sleep,
 };
 
@@ -26,7 +26,8 @@ use crate::{
     state::{Command, Due, LeaderView, MemberRecord, MemberState, RaftConfiguration, State},
 };
 
-/// How often time-based tasks such as deadlines are checked, and the pause before a failed one is retried.
+/// How often the leader looks for what is due, and the pause before a failed proposal is retried. The rounds that are shredded
+/// meanwhile share their syncs.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// How often an idle leader advances cluster time while timers are armed, in milliseconds.
@@ -41,26 +42,26 @@ const MAX_IN_PROGRESS: usize = 32;
 /// Proposes what is due while `consensus` is the leader and has applied an entry of its own term. A voter that the
 /// leader has not heard from for `silence` counts as absent.
 pub(crate) async fn lead(consensus: Consensus, silence: Duration) {
-    let mut applied = consensus.applied();
     let mut in_progress = PendingProposals::default();
     let mut proposals = JoinSet::new();
     loop {
+        while let Some(ended) = proposals.try_join_next_with_id() {
+            in_progress.end(task_of(ended));
+        }
         for due in in_progress.select(due_now(&consensus, silence)) {
             let task = proposals.spawn(propose(consensus.clone(), due.clone()));
             in_progress.begin(task.id(), due);
         }
         select! {
-            changed = applied.changed() => {
-                if changed.is_err() {
-                    return;
-                }
-            }
-            Some(ended) = proposals.join_next_with_id() => {
-                in_progress.end(ended.map_or_else(|error| error.id(), |(id, ())| id));
-            }
             () = sleep(PAUSE) => {}
+            // More may be due than could begin.
+            Some(ended) = proposals.join_next_with_id(), if in_progress.is_full() => in_progress.end(task_of(ended)),
         }
     }
+}
+
+fn task_of(ended: Result<(Id, ()), JoinError>) -> Id {
+    ended.map_or_else(|error| error.id(), |(id, ())| id)
 }
 
 /// The proposals that are due; none if this member is not the leader.
@@ -121,6 +122,10 @@ impl PendingProposals {
         due.into_iter().filter(|due| !self.by_task.values().any(|begun| begun == due)).take(room).collect()
     }
 
+    fn is_full(&self) -> bool {
+        self.by_task.len() >= MAX_IN_PROGRESS
+    }
+
     fn begin(&mut self, task: Id, due: Due) {
         self.by_task.insert(task, due);
     }
@@ -164,7 +169,7 @@ pub(crate) async fn register(consensus: Consensus, record: MemberRecord) {
         match known {
             Some(known) if !is_up_to_date(&known, &record) => {
                 let report = Command::RegisterMember { record: record.clone() };
-                match consensus.report(&report).await.map_err(|status| status.message().to_owned()) {
+                match consensus.report(&[report]).await.map_err(|status| status.message().to_owned()) {
                     Ok(()) => {
                         tracing::info!(member = %record.id, "registered with the cluster");
                         warn_of_a_small_budget(record.memory_budget_bytes, consensus.state().reserved_memory_bytes());

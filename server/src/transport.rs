@@ -256,11 +256,13 @@ impl Transport {
         self.shared.observer.refused.get_or_init(|| report);
     }
 
-    /// Sends a report of this member to the leader, which logs it. Returns once the leader has applied it.
-    pub async fn submit_report(&self, leader: MemberId, report: &Command) -> Result<(), Status> {
+    /// Sends reports of this member to the leader, which logs them. Returns once the leader has applied them.
+    pub async fn submit_reports(&self, leader: MemberId, reports: &[Command]) -> Result<(), Status> {
         let BulkPeer { mut client, header } = self.bulk(leader).ok_or_else(|| Status::from(ApiError::NoLeader))?;
-        let report = encode_report(report).map_err(|error| Status::internal(error.to_string()))?;
-        let mut request = Request::new(SubmitReportRequest { header: Some(header), report });
+        let encoded = reports.iter().map(encode_report).collect::<Result<Vec<_>, _>>();
+        let mut encoded = encoded.map_err(|error| Status::internal(error.to_string()))?.into_iter();
+        let (report, further_reports) = (encoded.next().unwrap_or_default(), encoded.collect());
+        let mut request = Request::new(SubmitReportRequest { header: Some(header), report, further_reports });
         request.set_timeout(REPORT_TIMEOUT);
         client.submit_report(request).await.map(drop)
     }

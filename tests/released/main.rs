@@ -12,3 +12,4 @@ mod grpc_clients;
 mod mixed_versions;
 mod series;
 mod signed_lists;
+mod sorted_rounds;

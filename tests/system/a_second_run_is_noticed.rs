@@ -60,7 +60,8 @@ impl Way {
                 return Ok((outcome.code == 1).then_some(outcome.stderr));
             }
             Self::Batch => {
-                let request = v1::PublishBatchRequest { round_uid, worker: worker.into(), pairs: all, encoded: None };
+                let request =
+                    v1::PublishBatchRequest { round_uid, worker: worker.into(), pairs: all, ..Default::default() };
                 wire.rounds.publish_batch(request).await.map(|response| response.into_inner().unchecked)
             }
             Self::Stream | Self::ReusedUpload => {

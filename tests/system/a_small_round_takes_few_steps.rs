@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_client::{Mode, Phase, Reason, RoundSpec};
+use futures::future::try_join_all;
+use silhouette_client::{Client, Mode, Phase, Reason, Round, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
@@ -11,9 +12,11 @@ use silhouette_harness::{
     needs::Need,
     node::Node,
     power::SyncCountdown,
-    rounds::{check_answers, live_members, random_pairs},
+    rounds::{Pairs, check_answers, live_members, random_pairs},
     waiting::{TIME_LIMIT, eventually},
 };
+
+const WORKERS: u64 = 4;
 
 async fn entries(node: &Node, command: &str) -> Result<u64> {
     let label = format!("command=\"{command}\"");
@@ -28,42 +31,29 @@ async fn calls(cluster: &Cluster, method: &str) -> Result<u64> {
     Ok(sum as u64)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_step_takes_two_calls_and_one_entry_for_each_worker() -> Result<()> {
-    const WORKERS: u64 = 4;
+/// Runs a round of four workers on a new node. Checks their calls, and that each has taken one entry.
+async fn count_a_step(
+    spec: RoundSpec,
+    work: impl AsyncFn(&Client, &RoundSpec, String, Pairs) -> Result<Round>,
+    methods: &[&str],
+) -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
-    let (spec, pairs) =
-        (RoundSpec::for_workers(WORKERS as u32).plain(), random_pairs(&mut fastrand::Rng::with_seed(1), 40));
-    let client = || cluster.client_builder().attempt_timeout(TIME_LIMIT).timeout(TIME_LIMIT).build();
-    let mut workers = Vec::new();
-    for (number, part) in pairs.chunks(10).enumerate() {
-        let client = client()?;
-        let uid = client.start_and_publish("step", &spec, format!("w{number}"), part.to_vec()).await?.round;
-        workers.push((client, uid));
-    }
-    // On a busy machine, a download might stop waiting before the round is Ready.
-    eventually("the round is Ready", async || {
-        ensure!(cluster.node(0).wire()?.status().await?.rounds_held == 1, "it is not");
-        Ok(())
-    })
-    .await?;
-    for (client, uid) in &workers {
-        ensure!(client.wait(*uid).and_download().await?.workers_published == WORKERS as u32);
-        check_answers(client, *uid, &pairs, Mode::Download).await?;
-    }
-    for (method, expected) in [
-        ("PublishBatch", WORKERS),
-        ("DownloadEncoding", WORKERS),
-        ("StartRound", 0),
-        ("WatchRound", 0),
-        ("GetShape", 0),
-    ] {
+    let pairs = random_pairs(&mut fastrand::Rng::with_seed(1), 40);
+    let workers = pairs.chunks(10).enumerate().map(async |(number, part)| {
+        let client = cluster.client_builder().attempt_timeout(TIME_LIMIT).timeout(TIME_LIMIT).build()?;
+        let round = work(&client, &spec, format!("w{number}"), part.to_vec()).await?;
+        ensure!(round.workers_published == WORKERS as u32);
+        check_answers(&client, round.uid, &pairs, Mode::Auto).await?;
+        Ok(round.uid)
+    });
+    let uid = try_join_all(workers).await?[0];
+    for method in ["Exchange", "PublishBatch", "WatchRound", "StartRound", "GetShape", "DownloadEncoding", "GetHint"] {
         let found = calls(&cluster, method).await?;
-        ensure!(found == expected, "{found} calls of {method}");
+        ensure!(found == if methods.contains(&method) { WORKERS } else { 0 }, "{found} calls of {method}");
     }
 
     let node = cluster.node(0);
-    node.wire()?.destroyed_by(&workers[0].1.to_string(), &live_members(&cluster).await?).await?;
+    node.wire()?.destroyed_by(&uid.to_string(), &live_members(&cluster).await?).await?;
     let once =
         ["start_round", "report_encoding", "report_held", "shred", "report_destroyed"].map(|command| (command, 1));
     for (command, expected) in once.into_iter().chain([("publish", WORKERS), ("append_chunk", 0), ("seal", 0)]) {
@@ -72,6 +62,24 @@ async fn a_step_takes_two_calls_and_one_entry_for_each_worker() -> Result<()> {
     }
     cluster.passed();
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_step_takes_one_call_for_each_worker() -> Result<()> {
+    let work = async |client: &Client, spec: &RoundSpec, worker, pairs| {
+        Ok(client.exchange("step", spec, worker, pairs).await?)
+    };
+    let spec = RoundSpec::for_workers(WORKERS as u32);
+    count_a_step(spec.clone().plain(), work, &["Exchange"]).await?;
+    count_a_step(spec, work, &["Exchange"]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_step_takes_two_calls_for_a_worker_that_publishes_and_then_waits() -> Result<()> {
+    let work = async |client: &Client, spec: &RoundSpec, worker, pairs| {
+        Ok(client.wait(client.start_and_publish("step", spec, worker, pairs).await?.round).await?)
+    };
+    count_a_step(RoundSpec::for_workers(WORKERS as u32), work, &["PublishBatch", "WatchRound"]).await
 }
 
 /// An idle node that already has its file of keys. It has no round, whose timers would make it sync ticks.
@@ -136,32 +144,6 @@ async fn two_syncs_start_a_round_and_two_more_make_it_ready() -> Result<()> {
     })
     .await?;
     ensure!(client.get(uid, "key").await?.is_some_and(|value| value == b"value"));
-    cluster.passed();
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_download_that_waits_in_vain_gives_way_to_a_watch() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::short_times()).await?;
-    let (client, spec) = (cluster.client()?, RoundSpec::for_workers(2));
-    let uid = client.start_and_publish("late", &spec, "w0", [("a", "1")]).await?.round;
-    let publishing = async {
-        eventually("the worker watches", async || {
-            ensure!(calls(&cluster, "WatchRound").await? > 0, "it does not");
-            Ok(())
-        })
-        .await?;
-        anyhow::Ok(client.start_and_publish("late", &spec, "w1", [("b", "2")]).await?)
-    };
-    let (ready, published) = tokio::join!(client.wait(uid).and_download().timeout(TIME_LIMIT), publishing);
-    ensure!(ready?.uid == published?.round && client.get(uid, "b").await?.is_some_and(|value| value == b"2"));
-
-    let other = client.start_and_publish("late", &RoundSpec::for_workers(3), "w2", [("c", "3")]).await;
-    ensure!(other.is_err_and(|error| error.known_reason() == Some(Reason::RoundSpecDiffers)));
-    client.delete_round(uid).await?;
-    let retired = client.start_and_publish("late", &spec, "w0", [("a", "1")]).await;
-    ensure!(retired.is_err_and(|error| error.known_reason() == Some(Reason::RoundIdRetired)));
-    ensure!(client.wait(uid).and_download().await.is_err());
     cluster.passed();
     Ok(())
 }

@@ -92,7 +92,7 @@ pub(crate) async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Re
 
 /// Every method, and the first letters of the roles that may call it: reader, worker, publisher, coordinator, operator,
 /// administrator and mirror.
-const PERMISSIONS: [(&str, &str); 28] = [
+const PERMISSIONS: [(&str, &str); 29] = [
     ("Cluster/GetIdentity", "rwpcoa"),
     ("Cluster/ListMembers", "rwpcoa"),
     ("Cluster/GetStatus", "oa"),
@@ -113,6 +113,7 @@ const PERMISSIONS: [(&str, &str); 28] = [
     ("Rounds/ListRounds", "rwpca"),
     ("Rounds/StartRound", "wpca"),
     ("Rounds/PublishBatch", "wp"),
+    ("Rounds/Exchange", "wp"),
     ("Rounds/SealRound", "ca"),
     ("Rounds/AttachManifest", "wp"),
     ("Rounds/DeleteRound", "pca"),

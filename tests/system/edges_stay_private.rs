@@ -4,7 +4,6 @@ use std::{fmt::Write as _, fs, ops::Range, path::Path, process::Stdio};
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
-use prost::encoding::encoded_len_varint;
 use silhouette_client::Mode;
 use silhouette_graph::{Epsilon, Ledger, Partition, Run, algorithms::core_numbers, exact};
 use silhouette_harness::{
@@ -121,7 +120,7 @@ async fn observed(
     queries: Option<u32>,
     is_packed: bool,
 ) -> Result<Vec<(String, f64)>> {
-    const WRITES: [&str; 3] = ["StartRound", "PublishBatch", "PublishValues"];
+    const WRITES_AND_WAITS: [&str; 5] = ["StartRound", "PublishBatch", "PublishValues", "Exchange", "WatchRound"];
     const READS: [&str; 4] = ["GetShape", "GetHint", "Query", "DownloadEncoding"];
     /// The codes of `ROUND_NOT_READY` and `ROUND_NOT_HELD`.
     const LATE: [&str; 2] = [r#"grpc_code="FailedPrecondition""#, r#"grpc_code="Unavailable""#];
@@ -147,9 +146,9 @@ async fn observed(
         ensure!(growth("grpc_server_handled_total", &[&method(call), code])? == 0.0, "{call} came too early");
     }
     let mut counts = Vec::new();
-    // The traffic of publications depends on how their chunks reached the disk.
+    // The traffic of publications depends on how their chunks reached the disk, and that of waits on how long they took.
     let (started, sent) = ("grpc_server_started_total", "silhouette_grpc_sent_bytes_total");
-    for (metric, calls) in [(started, &WRITES[..]), (started, &READS), (sent, &READS)] {
+    for (metric, calls) in [(started, &WRITES_AND_WAITS[..]), (started, &READS), (sent, &READS)] {
         for call in calls {
             counts.push((format!("{metric} {call}"), growth(metric, &[&method(call)])?));
         }
@@ -167,9 +166,9 @@ async fn an_additional_edge_changes_nothing_that_a_node_sees() -> Result<()> {
         Partition::new((0..12).collect::<Vec<_>>(), (0..12).map(|vertex| (vertex, list(vertex))))
     };
     for (name, queries, is_packed, reads) in [
-        ("downloads", None, false, "DownloadEncoding"),
+        ("downloads", None, false, "Exchange"),
         ("queries", Some(6), false, "Query"),
-        ("packed-downloads", None, true, "DownloadEncoding"),
+        ("packed-downloads", None, true, "Exchange"),
         ("packed-queries", Some(6), true, "Query"),
     ] {
         let mut runs = 0;
@@ -178,12 +177,6 @@ async fn an_additional_edge_changes_nothing_that_a_node_sees() -> Result<()> {
             let pair = format!("{name}-{runs}-");
             let without = observed(&cluster, &format!("{pair}6"), &graph(6)?, queries, is_packed).await?;
             let with = observed(&cluster, &format!("{pair}7"), &graph(7)?, queries, is_packed).await?;
-            // A download carries cluster times, which take one more byte after 128 ms, and again after 16 s.
-            for round in cluster.node(0).wire()?.list().await?.iter().filter(|round| round.round_id.starts_with(&pair))
-            {
-                let [started, now] = [round.started_ms, round.cluster_time_ms].map(encoded_len_varint);
-                ensure!(started == now, "cluster times have become longer");
-            }
             Ok((without, with))
         })
         .await?;

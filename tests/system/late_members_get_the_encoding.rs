@@ -18,10 +18,20 @@ pub(crate) async fn shredded_round(
     id: &str,
     seed: u64,
 ) -> Result<(RoundUid, Pairs)> {
+    shredded_round_of(&RoundSpec::for_workers(1), cluster, client, id, seed).await
+}
+
+pub(crate) async fn shredded_round_of(
+    spec: &RoundSpec,
+    cluster: &Cluster,
+    client: &Client,
+    id: &str,
+    seed: u64,
+) -> Result<(RoundUid, Pairs)> {
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(seed), 40);
-    let uid = client.start_round(id, &RoundSpec::for_workers(1)).await?.uid;
+    let uid = client.start_round(id, spec).await?.uid;
     client.publish(uid, "w0", pairs.clone()).await?;
-    client.wait(uid).await?;
+    client.wait(uid).without_download().await?;
     let members = live_members(cluster).await?;
     cluster.node(cluster.leader().await?).wire()?.destroyed_by(&uid.to_string(), &members).await?;
     Ok((uid, pairs))

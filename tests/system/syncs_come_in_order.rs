@@ -112,7 +112,8 @@ async fn live_through_a_round(cluster: &mut Cluster) -> Result<()> {
     fs::write(&encodings, "a file in the folder's place")?;
 
     let (client, wire) = (cluster.client()?, cluster.node(leader).wire()?);
-    let uid = client.start_round("traced", &RoundSpec::for_workers(1).max_pairs(1)).await?.uid;
+    // A round that forbids downloads is never just sorted, so it has two files.
+    let uid = client.start_round("traced", &RoundSpec::for_workers(1).max_pairs(1).forbid_downloads()).await?.uid;
     client.publish(uid, "w0", [("vertex-17", "3")]).await?;
     eventually("the traced node reports", async || {
         let held = cluster.node(leader).metric_with("silhouette_raft_entries_applied_total", &[REPORT_HELD]).await?;

@@ -74,7 +74,7 @@ const TARGETS: [(&str, &str, &str); 12] = [
         "private queries in 1,048,576 pairs: throughput",
         "one node's throughput in a million pairs (a call has six queries)",
     ),
-    (BUSY_CLUSTER, "bounded rounds: throughput", "peak throughput of three nodes, in rounds of 1,000 pairs"),
+    (BUSY_CLUSTER, "rounds without flags: throughput", "peak throughput of three nodes, in rounds of 1,000 pairs"),
     (
         DETAILS,
         "memory of another Ready round of 2^20 x 8 B",

@@ -13,9 +13,9 @@ use std::{
 use anyhow::Result;
 use futures::future::{join_all, try_join_all};
 use silhouette_client::{Client, Mode, RoundUid};
-use silhouette_harness::{cluster::Cluster, rounds::live_members};
+use silhouette_harness::{certificates::Certificates, cluster::Cluster, rounds::live_members};
 use silhouette_report::{
-    parts::BUSY_CLUSTER,
+    parts::{BUSY_CLUSTER, DETAILS},
     report::{Bound, Report, Row},
     rounds::EXPECTED_LOOKUPS,
 };
@@ -23,7 +23,7 @@ use workers::{Workers, Workload, look_up};
 
 use crate::{
     etcd::Etcd,
-    rounds::{cluster, median},
+    rounds::{cluster, configuration, median},
     separate_reader::SeparateReader,
     usage::cpu_seconds,
 };
@@ -36,7 +36,9 @@ const ROUNDS_PER_TURN: usize = AT_ONCE * IN_SERIES;
 const WORKERS: usize = 10;
 const PAIRS: u64 = 1_000;
 const TURNS: usize = 5;
-const TARGET_ROUNDS_PER_SECOND: f64 = 50.0;
+
+/// The one measure that the manual shows for every kind of round.
+const NODES_TIME: &str = "the nodes' processor time per round";
 
 /// The time within which all rounds of a burst begin.
 const BURST_SECONDS: f64 = 4.0;
@@ -69,55 +71,86 @@ impl Turn {
 
 pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
     let (mut cluster, etcd) = (cluster(3).await?, Etcd::start(etcd).await?);
-    let [mut default, mut numbers, mut bounded, mut plain, mut theirs] = [const { Vec::new() }; 5];
+    let [mut exchanged, mut secured, mut separate, mut numbers, mut plain, mut theirs] = [const { Vec::new() }; 6];
     for turn in 0..TURNS {
-        default.push(turn_without_flags().await?);
+        exchanged.push(our_turn(&mut cluster, &format!("exchanged-{turn}"), Workload::Exchange).await?);
+        separate.push(our_turn(&mut cluster, &format!("separate-{turn}"), Workload::WithoutFlags).await?);
         numbers.push(our_turn(&mut cluster, &format!("numbers-{turn}"), Workload::Numbers).await?);
-        bounded.push(our_turn(&mut cluster, &format!("bounded-{turn}"), Workload::Bounded).await?);
         theirs.push(etcd_workers::turn(&etcd, &format!("turn-{turn}")).await?);
         plain.push(our_turn(&mut cluster, &format!("plain-{turn}"), Workload::Plain).await?);
+        secured.push(secured_turn().await?);
     }
     let medians = |turns: &[Turn], figure: Figure| median(turns.iter().map(figure).collect());
     let measures: [(&str, &str, Figure); 4] = [
         ("throughput", "rounds/s", |turn| turn.rounds_per_second),
         ("a whole round", "ms", |turn| turn.whole_round_milliseconds),
-        ("the nodes' processor time per round", "ms", |turn| turn.milliseconds_per_round),
+        (NODES_TIME, "ms", |turn| turn.milliseconds_per_round),
         ("the clients' processor time per round", "ms", |turn| turn.client_milliseconds_per_round),
     ];
+    // Each kind has a target for its ratio to etcd in some of the measures.
+    let at_most = |ratio| Some(Bound::AtMost(ratio));
     let kinds = [
-        ("rounds without flags", &default),
-        ("rounds of numbers", &numbers),
-        ("bounded rounds", &bounded),
-        ("plain rounds", &plain),
+        ("rounds without flags", &exchanged, [Some(Bound::AtLeast(0.45)), None, at_most(2.5), at_most(2.0)]),
+        ("the same with TLS and tokens", &secured, [None; _]),
+        ("the same with separate calls", &separate, [None, None, at_most(3.5), None]),
+        ("rounds of numbers", &numbers, [None, None, at_most(2.0), None]),
+        ("plain rounds", &plain, [None; _]),
     ];
-    for (kind, turns) in kinds {
-        for (measure, unit, figure) in measures {
-            let row =
-                Row::median_of(BUSY_CLUSTER, format!("{kind}: {measure}"), unit, turns.iter().map(figure).collect());
-            let row = row.beside("etcd", medians(&theirs, figure));
-            report.add(if row.is_rate() { row.target(Bound::AtLeast(TARGET_ROUNDS_PER_SECOND)) } else { row })?;
+    for (place, (kind, turns, targets)) in kinds.into_iter().enumerate() {
+        for ((measure, unit, figure), target) in measures.into_iter().zip(targets) {
+            let part = if place == 0 || measure == NODES_TIME { BUSY_CLUSTER } else { DETAILS };
+            let row = Row::median_of(part, format!("{kind}: {measure}"), unit, turns.iter().map(figure).collect());
+            report.add(target.into_iter().fold(row.beside("etcd", medians(&theirs, figure)), Row::ratio_target))?;
         }
     }
+    report.add(first_query(&cluster).await?)?;
     counts::measure(report, &etcd).await?;
     measure_separate_reader(report, &mut cluster).await?;
-    measure_burst(report, &cluster, 2.0 * medians(&bounded, |turn| turn.rounds_per_second)).await?;
+    measure_burst(report, &cluster, 2.0 * medians(&exchanged, |turn| turn.rounds_per_second)).await?;
     cluster.passed();
     Ok(())
 }
 
-/// These rounds have larger tables, so each turn gets new nodes instead of filling the machine's memory.
-async fn turn_without_flags() -> Result<Turn> {
-    let mut cluster = cluster(3).await?;
-    let turn = our_turn(&mut cluster, "default", Workload::WithoutFlags).await?;
+/// Each worker has a token of its own. Nodes also use TLS among themselves.
+async fn secured_turn() -> Result<Turn> {
+    let (mut cluster, certificates) = Certificates::cluster(3, configuration()).await?;
+    let mut clients = Vec::new();
+    for name in (0..WORKERS).map(|worker| format!("w{worker}")) {
+        let token = certificates.token(&cluster.control(), &name, &[&format!("--worker={name}")]).await?;
+        clients.push(certificates.client(cluster.endpoints()).token_file(token).build()?);
+    }
+    let turn = turn_of(&mut cluster, "secured", Workers::new(clients, Workload::Exchange)).await?;
     cluster.passed();
     Ok(turn)
 }
 
+/// How much longer a reader's first private lookup takes if the node has to solve the round for it.
+async fn first_query(cluster: &Cluster) -> Result<Row> {
+    const ROUNDS: usize = 21;
+    let (workers, readers) =
+        (Workers::of(cluster, Workload::Exchange)?, [cluster.client_of(0)?, cluster.client_of(0)?]);
+    let mut differences = Vec::new();
+    for number in 0..ROUNDS {
+        let (round, mut milliseconds) = (workers.run(format!("queried/{number}")).await?, Vec::new());
+        for reader in &readers {
+            let begun = Instant::now();
+            look_up(reader, round, 0, Mode::Pir).await?;
+            milliseconds.push(begun.elapsed().as_secs_f64() * 1e3);
+        }
+        differences.push(milliseconds[0] - milliseconds[1]);
+    }
+    let row =
+        Row::median_of(BUSY_CLUSTER, "the first query in a small round: time beyond a further one", "ms", differences);
+    Ok(row.target(Bound::AtMost(10.0)))
+}
+
 /// Runs rounds whose ids begin with `name`.
 pub(crate) async fn our_turn(cluster: &mut Cluster, name: &str, workload: Workload) -> Result<Turn> {
-    let processes = process_ids(cluster)?;
-    let (workers, wire, members) =
-        (Workers::of(cluster, workload)?, cluster.node(0).wire()?, live_members(cluster).await?);
+    turn_of(cluster, name, Workers::of(cluster, workload)?).await
+}
+
+async fn turn_of(cluster: &mut Cluster, name: &str, workers: Workers) -> Result<Turn> {
+    let (processes, wire, members) = (process_ids(cluster)?, cluster.node(0).wire()?, live_members(cluster).await?);
     let series = async |series| {
         let mut rounds = Vec::new();
         for number in 0..IN_SERIES {
@@ -143,7 +176,7 @@ async fn measure_separate_reader(report: &mut Report, cluster: &mut Cluster) -> 
     let query = async move |client: &Client| look_up(client, round, 0, Mode::Pir).await;
     let reader = SeparateReader::start(|| Ok(builder.build()?), query)?;
     for turn in 0..TURNS {
-        our_turn(cluster, &format!("beside-a-reader-{turn}"), Workload::Bounded).await?;
+        our_turn(cluster, &format!("beside-a-reader-{turn}"), Workload::Exchange).await?;
     }
     let latencies = reader.take_latencies()?;
     for (name, percent) in [("median", 50), ("99th percentile", 99)] {
@@ -154,7 +187,7 @@ async fn measure_separate_reader(report: &mut Report, cluster: &mut Cluster) -> 
 }
 
 async fn measure_burst(report: &mut Report, cluster: &Cluster, rounds_per_second: f64) -> Result<()> {
-    let burst = Burst::run(cluster, Workload::Bounded, (rounds_per_second * BURST_SECONDS) as u32).await?;
+    let burst = Burst::run(cluster, Workload::Exchange, (rounds_per_second * BURST_SECONDS) as u32).await?;
     report.add(burst.failures(BUSY_CLUSTER, "a burst: rounds that fail or stay half filled"))?;
     report.add(Row::new(BUSY_CLUSTER, "a burst: time until all rounds are done", "s", burst.seconds))
 }

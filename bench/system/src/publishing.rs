@@ -27,7 +27,7 @@ const MILLION: u64 = 1_000_000;
 enum Until {
     /// All publications are acknowledged.
     Durable,
-    /// A watch has seen that the round can be read.
+    /// One worker has received all values.
     Ready,
 }
 
@@ -44,9 +44,9 @@ struct Work {
 pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
     let small = Work { workers: 4, pairs: 1_000, rounds: 101, until: Until::Ready, options: Options::FullHint };
     for (name, work, most) in [
-        ("a round of 4 workers with 250 pairs each, without flags", Work { options: Options::None, ..small }, 4.0),
-        ("a round of 4 workers with 250 pairs each", small, 4.0),
-        ("the same round, plain", Work { options: Options::Plain, ..small }, 2.5),
+        ("a round of 4 workers with 250 pairs each, without flags", Work { options: Options::None, ..small }, 2.0),
+        ("a round of 4 workers with 250 pairs each", small, 2.0),
+        ("the same round, plain", Work { options: Options::Plain, ..small }, 2.0),
         (
             "a round of 1,024 workers with one pair each",
             Work { workers: 1_024, pairs: 1_024, rounds: 51, ..small },
@@ -57,7 +57,7 @@ pub(crate) async fn measure(report: &mut Report, etcd: &Path) -> Result<()> {
     }
     let million =
         Work { workers: WORKERS, pairs: MILLION, rounds: 9, until: Until::Durable, options: Options::FullHint };
-    let (durable, to_ready) = million.compare(etcd, "a million pairs, until they are durable", 4.0).await?;
+    let (durable, to_ready) = million.compare(etcd, "a million pairs, until they are durable", 3.0).await?;
     report.add(durable)?;
     let row = Row::new(DETAILS, "a million pairs, from durable to Ready", "ms", to_ready * 1e3);
     report.add(row.beside("three encodings alone", encodings_seconds(MILLION)? * 1e3).ratio_target(Bound::AtMost(2.0)))

@@ -117,25 +117,28 @@ impl Workers {
         Ok(self.clients[0].start_round(id, &self.spec(pairs, value_bytes)).await?.uid)
     }
 
-    /// Publishes a round of this many pairs, each worker its part, and waits until it is Ready. The pairs are
-    /// made before the clock starts. Workers that share clients have the round started for them.
+    /// Publishes a round of this many pairs, each worker its part, and lets the first worker wait until it is Ready. That
+    /// worker also gets the table of a small round. The pairs are made before the clock starts. Workers that share clients have the round started for them.
     pub(crate) async fn publish(&self, id: &str, pairs: u64, value_bytes: u32) -> Result<ReadyRound> {
         let (parts, spec) = (parts(self.clients.len(), pairs, value_bytes), self.spec(pairs, value_bytes));
         let begun = Instant::now();
         let started = if parts.len() > CLIENTS { Some(self.open(id, pairs, value_bytes).await?) } else { None };
-        let publications = self.clients.iter().cloned().zip(parts).enumerate().map(|(worker, (client, part))| {
-            let (id, spec, worker) = (id.to_owned(), spec.clone(), format!("w{worker}"));
+        let publications = self.clients.iter().cloned().zip(parts).enumerate().map(|(number, (client, part))| {
+            let (id, spec, worker) = (id.to_owned(), spec.clone(), format!("w{number}"));
             // On a task each: workers do not share a processor.
             tokio::spawn(async move {
-                match started {
-                    Some(uid) => client.publish(uid, worker, part).await,
-                    None => client.start_and_publish(id, &spec, worker, part).await,
-                }
+                let published = match started {
+                    Some(uid) => client.publish(uid, worker, part).await?,
+                    None if number == 0 => return Ok(client.exchange(id, &spec, worker, part).publish().await?.1),
+                    None => client.start_and_publish(id, &spec, worker, part).await?,
+                };
+                anyhow::Ok(client.wait(published.round))
             })
         });
-        let uid = try_join_all(publications).await?.into_iter().collect::<Result<Vec<_>, _>>()?[0].round;
+        let mut waits = try_join_all(publications).await?.into_iter().collect::<Result<Vec<_>>>()?;
         let acknowledged = begun.elapsed().as_secs_f64();
-        self.clients[0].wait(uid).timeout(TIME_LIMIT).await.with_context(|| format!("{id} does not become ready"))?;
+        let ready = waits.swap_remove(0).timeout(TIME_LIMIT).await;
+        let uid = ready.with_context(|| format!("{id} does not become ready"))?.uid;
         Ok(ReadyRound { uid, acknowledged, seconds: begun.elapsed().as_secs_f64() })
     }
 

@@ -119,7 +119,8 @@ pub(crate) fn command() -> clap::Command {
     fn arranged(command: clap::Command) -> clap::Command {
         command.help_template(HELP).mut_subcommands(arranged)
     }
-    let timeout_help = "Give up after this time without progress, such as 5s [default: 30s; `round wait`: no limit]";
+    let timeout_help =
+        "Give up after this time without progress, such as 5s [default: 30s; waiting for a round: no limit]";
     ignore_empty_variables(arranged(Arguments::command()).mut_arg("timeout", |timeout| timeout.help(timeout_help)))
 }
 

@@ -27,9 +27,7 @@ pub(crate) use error::InputError;
 pub(crate) use format::{Format, Layout};
 pub(crate) use parsing::{InputFile, KeysToFind, Publication};
 pub(crate) use secret_url::Secrets;
-#[cfg(test)]
-pub(crate) use source::Content;
-pub(crate) use source::Source;
+pub(crate) use source::{Content, Source};
 pub(crate) use whole::{Capacity, EARLY_CHECK_BYTES, read_small_file};
 
 #[cfg(test)]

@@ -2,14 +2,16 @@
 
 mod delete;
 mod describe;
+mod exchange;
 pub(crate) mod get;
 pub(crate) mod hashed_list;
 mod pairs;
-pub(crate) mod publish;
+mod publish;
 pub(crate) mod start;
 pub(crate) mod view;
 mod wait;
 mod watch;
+pub(crate) mod worker_pairs;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -35,6 +37,8 @@ pub(crate) enum RoundCommand {
     Start(start::Start),
     /// Publish the keys and values of one worker
     Publish(publish::Publish),
+    /// Start a round, publish one worker's pairs, wait for the others, and look keys up
+    Exchange(Box<exchange::Exchange>),
     /// Seal a round now, with the publications received so far
     Seal(Seal),
     /// Wait until a round is Ready
@@ -61,6 +65,7 @@ impl RoundCommand {
         match self {
             Self::Start(command) => command.run(session).await,
             Self::Publish(command) => command.run(session).await,
+            Self::Exchange(command) => command.run(session).await,
             Self::Seal(command) => command.run(session).await,
             Self::Wait(command) => command.run(session).await,
             Self::Watch(command) => command.run(session).await,

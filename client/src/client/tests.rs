@@ -42,6 +42,7 @@ async fn futures_may_be_spawned() -> Result<(), Error> {
     is_send(&client.start_round("r", &spec));
     is_send(&client.publish(uid, "w", [("key", "value")]).on_progress(|_| ()).into_future());
     is_send(&client.wait(uid).on_change(|_| ()).into_future());
+    is_send(&client.exchange("round", &RoundSpec::for_workers(1), "worker", [("key", "value")]).into_future());
     is_send(&client.watch(uid).next());
     is_send(&client.get_round("r"));
     is_send(&client.list_rounds());

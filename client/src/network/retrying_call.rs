@@ -241,7 +241,8 @@ impl RetryingCall {
         }
     }
 
-    async fn try_to_connect(&mut self) -> Result<Option<(Arc<Link>, Connection)>, Error> {
+    /// Connects to the next node, after a pause if one is due. Returns `None` if that has failed but the call can be retried.
+    pub(crate) async fn try_to_connect(&mut self) -> Result<Option<(Arc<Link>, Connection)>, Error> {
         let address = self.next_address().await?;
         let network = &self.network;
         let link =

@@ -22,10 +22,14 @@ pub(crate) async fn describe(
     agreement: Agreement,
     route: Route,
     round: &RoundName,
+    accepts_sorted: bool,
 ) -> Result<Shape, Error> {
-    let request = request_for(round);
+    let request = request_for(round, accepts_sorted);
     let shape = ask(network, agreement, route, &request, |response| read(&response)).await?;
     match round {
+        _ if shape.is_sorted() && !accepts_sorted => {
+            Err(Error::inconsistent(DESCRIPTION.object, "it describes sorted records instead of the table"))
+        }
         RoundName::Uid(uid) if *uid != shape.uid() => {
             Err(Error::inconsistent(DESCRIPTION.object, format!("it belongs to round {}", shape.uid())))
         }
@@ -34,12 +38,18 @@ pub(crate) async fn describe(
 }
 
 /// The request for the description of a round of any kind.
-pub(super) fn request_for(round: &RoundName) -> GetShapeRequest {
+pub(super) fn request_for(round: &RoundName, accepts_sorted: bool) -> GetShapeRequest {
     let name = match round {
         RoundName::Id(id) => Name::RoundId(id.clone()),
         RoundName::Uid(uid) => Name::RoundUid(uid.to_string()),
     };
-    GetShapeRequest { round: Some(name), accepts_plain: true, accepts_hashed: true, ..Default::default() }
+    GetShapeRequest {
+        round: Some(name),
+        accepts_plain: true,
+        accepts_hashed: true,
+        accepts_sorted,
+        ..Default::default()
+    }
 }
 
 /// Sends a request for a description. `read` turns a response into what the nodes must agree on.

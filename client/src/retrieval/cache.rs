@@ -7,6 +7,7 @@ use std::{
 
 use parking_lot::Mutex;
 use silhouette_lists::{ChosenList, KnownList, ListChoice, PublicKey};
+use silhouette_proto::MAX_ATTACHED_BYTES;
 
 use super::{CachedRound, Shape};
 use crate::{Agreement, Error, RoundSpec, RoundUid};
@@ -16,6 +17,12 @@ const STARTED_ROUNDS: usize = 256;
 
 /// How many rounds are kept besides the lists. A computation reads the latest round, and rarely the one before.
 const RECENT_ROUNDS: usize = 4;
+
+/// A program may have many small rounds under way, each of which must stay from its wait until its lookups. So further downloads are
+/// kept, up to this many rounds ...
+const SMALL_ROUNDS: usize = 64;
+/// ... and this many bytes.
+const SMALL_ROUNDS_BYTES: u64 = 8 << 20;
 
 /// Room for the download of a hundred million keys.
 const DEFAULT_BYTES: u64 = 1 << 30;
@@ -195,7 +202,7 @@ impl RoundCache {
         let found = shape.expected_lookups();
         let started = self.started.lock().iter().find(|(uid, _)| *uid == shape.uid()).copied();
         match started {
-            Some((_, expected)) if expected != found && !shape.is_plain() => {
+            Some((_, expected)) if expected != found && shape.table().is_some() => {
                 let problem = format!("it expects {found} lookups, but the round was started with {expected}");
                 Err(Error::inconsistent("the round's description", problem))
             }
@@ -203,9 +210,11 @@ impl RoundCache {
         }
     }
 
-    /// Finds a cached round.
-    pub(super) fn find(&self, uid: RoundUid) -> Option<Arc<CachedRound>> {
-        self.contents.lock().find(|shape| shape.uid() == uid)
+    /// Finds a cached round. If it is cached in both forms, its sorted records come first.
+    pub(super) fn find(&self, uid: RoundUid, accepts_sorted: bool) -> Option<Arc<CachedRound>> {
+        let mut contents = self.contents.lock();
+        let mut find = |is_sorted| contents.find(|shape| (shape.uid(), shape.is_sorted()) == (uid, is_sorted));
+        accepts_sorted.then(|| find(true)).flatten().or_else(|| find(false))
     }
 
     /// Caches a round, and drops the least recently used one. If the round is already cached with the same description,
@@ -216,11 +225,17 @@ impl RoundCache {
             cached.note_downloads(shape);
             return cached;
         }
-        let (round, mut rounds) = (CachedRound::new(shape, &[]), 1);
-        contents.entries.retain(|entry| {
-            let is_other_round = !entry.is_list && entry.round.shape.uid() != shape.uid();
-            rounds += usize::from(is_other_round);
-            entry.is_list || is_other_round && rounds <= RECENT_ROUNDS
+        let (round, mut rounds, mut further_bytes) = (CachedRound::new(shape, &[]), 1, 0);
+        contents.entries.retain(|Entry { round, is_list }| {
+            if *is_list || (round.shape.uid(), round.shape.is_sorted()) == (shape.uid(), shape.is_sorted()) {
+                return *is_list;
+            }
+            rounds += 1;
+            if rounds <= RECENT_ROUNDS {
+                return true;
+            }
+            further_bytes = round.bytes().saturating_add(further_bytes);
+            round.is_downloaded() && rounds <= SMALL_ROUNDS && further_bytes <= SMALL_ROUNDS_BYTES
         });
         contents.entries.push_front(Entry { round: Arc::clone(&round), is_list: false });
         round
@@ -229,6 +244,12 @@ impl RoundCache {
     /// Whether the download of this round or list would fit into the cache by itself.
     pub(super) fn could_hold(&self, round: &Arc<CachedRound>) -> bool {
         round.download_bytes() <= self.limit_bytes
+    }
+
+    /// Whether one node may send a small round whole. It has to fit, and a client that believes only a majority does not let one node
+    /// say what the round is.
+    pub(crate) fn takes_small_rounds(&self, agreement: Agreement) -> bool {
+        agreement == Agreement::AnyNode && MAX_ATTACHED_BYTES <= self.limit_bytes
     }
 
     /// Whether this many more bytes fit without an eviction.
@@ -325,7 +346,7 @@ mod tests {
     fn the_least_recently_read_round_is_evicted_first() {
         let cache = RoundCache::new(None);
         (1..=4).for_each(|seed| _ = cache.insert(&shape(seed)));
-        assert!(cache.find(uid(1)).is_some());
+        assert!(cache.find(uid(1), true).is_some());
         cache.insert(&shape(5));
         assert_eq!(cached(&cache), [5, 1, 4, 3]);
     }

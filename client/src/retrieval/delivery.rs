@@ -6,7 +6,10 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use silhouette_pir::Decryptor;
 
 use super::{CachedRound, Cost, Method, Source, Traffic, queries::UnopenedAnswers};
-use crate::{Error, compute::compute};
+use crate::{Error, compute::compute_here_if};
+
+/// This many lookups in a download take well under a millisecond. Their time follows their number on any thread.
+const BRIEF_LOOKUPS: usize = 256;
 
 /// The value of each key in one round.
 type Values = Vec<Option<Vec<u8>>>;
@@ -41,8 +44,9 @@ impl Delivery {
     async fn open(self, concurrency: usize) -> Result<Vec<Values>, Error> {
         let Self { keys, rounds, answers, .. } = self;
         let Some((answers, decryptors)) = answers else {
+            let is_brief = keys.len() * rounds.len() <= BRIEF_LOOKUPS;
             let decode = move |round: Arc<CachedRound>| Some(round.encoding.get()?.get_all(&keys));
-            let values: Option<_> = compute(move || rounds.into_iter().map(decode).collect()).await?;
+            let values: Option<_> = compute_here_if(is_brief, move || rounds.into_iter().map(decode).collect()).await?;
             return values.ok_or_else(|| Error::inconsistent("the encoding", "it is missing from the cache"));
         };
         let open = move |of_call: UnopenedAnswers| of_call.open(Arc::clone(&decryptors));

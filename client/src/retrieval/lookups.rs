@@ -130,11 +130,12 @@ impl<'a> GetMany<'a> {
         if let Some(rounds) = self.parts.as_ref().map(|parts| parts.rounds.clone()) {
             return self.request(&rounds).await;
         }
-        let round = self.source.describe(&self.round).await?;
+        let round = self.source.describe(&self.round, self.mode).await?;
         match self.request_pairs(&round).await {
             Err(error) if !error.is_retryable() && matches!(self.round, RoundName::Uid(_)) => {
                 let Source { network, cache, agreement, route, .. } = &self.source;
-                let described = agreement::describe(network, *agreement, *route, &self.round).await;
+                let described =
+                    agreement::describe(network, *agreement, *route, &self.round, round.shape.is_sorted()).await;
                 let corrected = described.ok().filter(|shape| !shape.has_data_of(&round.shape)).ok_or(error)?;
                 let round = cache.accept(&corrected, *agreement)?;
                 self.request_pairs(&round).await

@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc};
 
 use silhouette_proto::PlainPairs;
 
-use super::{CachedRound, Source, download::Download, transfer::DOWNLOADING};
+use super::{CachedRound, Mode, Source, download::Download, transfer::DOWNLOADING};
 use crate::{Error, Reason, RoundName, RowType, ValueType};
 
 /// All pairs of a [plain](crate::RoundSpec::plain) round; made by [`Client::pairs`](crate::Client::pairs).
@@ -16,7 +16,7 @@ pub struct Pairs {
 
 impl Pairs {
     pub(crate) async fn download(source: Source, name: RoundName) -> Result<Self, Error> {
-        let round = source.describe(&name).await?;
+        let round = source.describe(&name, Mode::Download).await?;
         if !round.shape.is_plain() {
             let problem = "the round cannot be listed, because its encoding contains no keys; to list a round, start it \
                            with --plain (plain=True in Python, RoundSpec::plain in Rust)";
@@ -45,7 +45,7 @@ impl Pairs {
 const fn plain_pairs(download: &Download) -> Option<&PlainPairs> {
     match download {
         Download::Plain(pairs) => Some(pairs),
-        Download::Table(_) => None,
+        Download::Table(_) | Download::Sorted(_) => None,
     }
 }
 

@@ -26,8 +26,10 @@ pub struct Shape {
     encoding_bytes: u64,
     encoding_digest: Digest,
     downloads: Downloads,
-    /// `None` if the round is plain.
+    /// `None` if the round is plain, or if this describes its sorted records.
     table: Option<Description>,
+    /// Only lookups use the description of sorted records. `Client::shape` returns that of the table.
+    is_sorted: bool,
 }
 
 impl Shape {
@@ -35,7 +37,11 @@ impl Shape {
     pub(crate) fn from_wire(shape: &v1::Shape) -> Result<Self, Error> {
         const OBJECT: &str = "the round's description";
         Ok(Self {
-            table: (!shape.plain).then(|| Description::from_wire(shape)).transpose().map_err(inconsistent)?,
+            is_sorted: shape.sorted,
+            table: (!shape.plain && !shape.sorted)
+                .then(|| Description::from_wire(shape))
+                .transpose()
+                .map_err(inconsistent)?,
             uid: read_uid(&shape.round_uid)?,
             value_length: match shape.value_length {
                 Some(v1::shape::ValueLength::MaxValueBytes(bytes)) => ValueLength::UpTo(bytes),
@@ -57,7 +63,11 @@ impl Shape {
 
     /// Whether the round is [plain](crate::RoundSpec::plain), and so can only be downloaded.
     pub const fn is_plain(&self) -> bool {
-        self.table.is_none()
+        self.table.is_none() && !self.is_sorted
+    }
+
+    pub(crate) const fn is_sorted(&self) -> bool {
+        self.is_sorted
     }
 
     /// Whether the round holds the buckets of a hashed list, and so is read through its [series](crate::Series).
@@ -160,7 +170,7 @@ impl Shape {
 
     /// Whether both describe the same hint and encoding. Servers may differ in who may download them.
     pub(super) fn has_data_of(&self, other: &Self) -> bool {
-        *self == Self { downloads: self.downloads, ..*other }
+        self.uid == other.uid && *self == Self { downloads: self.downloads, ..*other }
     }
 
     /// The same, for a caller who may or may not download it.
@@ -168,7 +178,7 @@ impl Shape {
         Self { downloads: if are_allowed { Downloads::Allowed } else { Downloads::Forbidden }, ..self }
     }
 
-    /// What queries need; `None` if the round is plain.
+    /// What queries need; `None` for a plain round and for sorted records.
     pub(crate) const fn table(&self) -> Option<&Description> {
         self.table.as_ref()
     }
@@ -221,6 +231,7 @@ pub(super) mod tests {
             small_hint: false,
             plain: false,
             hashed: false,
+            sorted: false,
         }
     }
 

@@ -8,13 +8,16 @@ use std::{
 use parking_lot::Mutex;
 use silhouette_lookup::Description;
 use silhouette_pir::Decryptor;
+use silhouette_proto::v1;
 
 use super::{
-    CachedRound, RoundCache, agreement,
+    CachedRound, Mode, RoundCache, Shape, agreement,
+    download::Download,
+    inconsistent,
     transfer::{DOWNLOADING, fetch_decryptor, fetch_encoding},
 };
 use crate::{
-    Address, Agreement, Client, Error, RoundName,
+    Address, Agreement, Client, Error, RoundName, RoundUid,
     network::{Call, Network, Route},
 };
 
@@ -60,17 +63,36 @@ impl Source {
         error.sent_by(&*self.senders.lock())
     }
 
-    /// The round's description. If the round is identified by its id, the cluster is always asked, because another round may have
-    /// the id by now.
-    pub(crate) async fn describe(&self, round: &RoundName) -> Result<Arc<CachedRound>, Error> {
+    /// The round's description, for lookups in this mode. If the round is identified by its id, the cluster is always asked, because
+    /// another round may have the id by now.
+    pub(crate) async fn describe(&self, round: &RoundName, mode: Mode) -> Result<Arc<CachedRound>, Error> {
+        let accepts_sorted = mode != Mode::Pir && self.cache.takes_small_rounds(self.agreement);
         if let RoundName::Uid(uid) = round
-            && let Some(cached) = self.cache.find(*uid)
+            && let Some(cached) = self.cache.find(*uid, accepts_sorted)
             && (self.agreement != Agreement::Majority || cached.is_agreed.load(Ordering::Relaxed))
         {
             return Ok(cached);
         }
-        let shape = agreement::describe(&self.network, self.agreement, self.route, round).await?;
+        let shape = agreement::describe(&self.network, self.agreement, self.route, round, accepts_sorted).await?;
         self.cache.accept(&shape, self.agreement)
+    }
+
+    /// Caches the table that a node has attached to the event of a Ready round.
+    pub(crate) fn accept_table(&self, uid: RoundUid, table: v1::SmallTable) -> Result<(), Error> {
+        let shape = Shape::from_wire(&table.shape.unwrap_or_default())?;
+        if (shape.uid(), shape.encoding_bytes()) != (uid, table.encoding.len() as u64) {
+            return Err(Error::inconsistent("the encoding", "its description is not that of this round"));
+        }
+        let download = Download::read(&shape, table.encoding.into()).map_err(inconsistent)?;
+        self.cache.accept(&shape, Agreement::AnyNode)?.encoding.set(download);
+        self.make_room_if(true);
+        Ok(())
+    }
+
+    /// Brings the encoding of a round into the cache, unless it is there.
+    pub(crate) async fn download_round(&self, uid: RoundUid) -> Result<(), Error> {
+        let round = self.describe(&uid.into(), Mode::Download).await?;
+        self.download(&round, DOWNLOADING, &mut |_| ()).await
     }
 
     /// What decrypts the round's answers, from its hint.

@@ -6,14 +6,17 @@ use std::{future::Future, sync::Arc};
 use bytes::Bytes;
 use silhouette_lookup::{Assembly, Description, Inconsistency};
 use silhouette_pir::Decryptor;
-use silhouette_proto::v1::{DownloadEncodingRequest, DownloadEncodingResponse, GetHintResponse};
+use silhouette_proto::{
+    SMALL_TABLE_BYTES,
+    v1::{DownloadEncodingRequest, DownloadEncodingResponse, GetHintResponse},
+};
 use tokio::time::timeout;
 use tonic::{Response, Status, Streaming};
 
 use super::{Shape, download::Download, shape::inconsistent};
 use crate::{
     Agreement, Error,
-    compute::compute,
+    compute::compute_here_if,
     network::{Address, Call, Connection, Failure, Network, RetryingCall, Route, retrieval},
 };
 
@@ -106,10 +109,12 @@ where
         let (address, error) = match receive(&mut attempts, object, &open, observe).await {
             // If several nodes sent parts, any of them may have lied. The first is left out: it has either lied, or
             // broken off its stream.
-            Ok((first_sender, bytes)) => match compute(move || check(bytes)).await? {
-                Ok(checked) => return Ok(checked),
-                Err(error) => (first_sender, inconsistent(error)),
-            },
+            Ok((first_sender, bytes)) => {
+                match compute_here_if(object.total_bytes <= SMALL_TABLE_BYTES, move || check(bytes)).await? {
+                    Ok(checked) => return Ok(checked),
+                    Err(error) => (first_sender, inconsistent(error)),
+                }
+            }
             Err(Interruption::Invalid(address, error)) => (address, error),
             // A majority has described the round, so one node's word does not end the call.
             Err(Interruption::Refused(address, error)) if agreement == Agreement::Majority => (address, error),

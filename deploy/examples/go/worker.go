@@ -22,7 +22,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	v1 "example/silhouette/v1"
@@ -64,19 +66,23 @@ func run() error {
 	ctx, cancel := context.WithTimeout(context.Background(), *timeout)
 	defer cancel()
 
-	rounds := v1.NewRoundsClient(connection)
-	uid, err := publish(ctx, rounds)
+	pairs, err := countWords()
 	if err != nil {
-		return fmt.Errorf("cannot publish to %s at %s: %w", *roundID, *endpoint, err)
+		return err
 	}
-	round, err := wait(ctx, rounds, uid)
+	ready, err := exchange(ctx, v1.NewRoundsClient(connection), pairs)
+	// gRPC does not repeat a stream that has begun, as when its node stops. Publishing the same pairs again changes nothing.
+	for status.Code(err) == codes.Unavailable {
+		time.Sleep(time.Second)
+		ready, err = exchange(ctx, v1.NewRoundsClient(connection), pairs)
+	}
 	if err != nil {
-		return fmt.Errorf("cannot wait for the other workers: %w", err)
+		return fmt.Errorf("cannot take part in %s at %s: %w", *roundID, *endpoint, err)
 	}
 	if *private {
 		return lookUp(ctx, flag.Args())
 	}
-	pairs, err := download(ctx, v1.NewRetrievalClient(connection), round)
+	pairs, err = allPairs(ctx, v1.NewRetrievalClient(connection), ready)
 	if err != nil {
 		return fmt.Errorf("cannot download the round: %w", err)
 	}
@@ -91,63 +97,71 @@ func run() error {
 	return nil
 }
 
-// publish starts the round unless another worker has, publishes this worker's counts, and returns the round's uid.
-func publish(ctx context.Context, rounds v1.RoundsClient) (string, error) {
+// countWords returns how often each word is on the standard input.
+func countWords() ([]*v1.Pair, error) {
 	counts := map[string]uint64{}
 	words := bufio.NewScanner(os.Stdin)
 	words.Split(bufio.ScanWords)
 	for words.Scan() {
 		counts[words.Text()]++
 	}
-	if err := words.Err(); err != nil {
-		return "", err
-	}
 	var pairs []*v1.Pair
 	for word, count := range counts {
 		// Two workers may not publish the same key, so each key begins with the worker's name.
 		pairs = append(pairs, &v1.Pair{Key: []byte(*worker + "/" + word), Value: binary.LittleEndian.AppendUint64(nil, count)})
 	}
+	return pairs, words.Err()
+}
 
-	started, err := rounds.StartRound(ctx, &v1.StartRoundRequest{RoundId: *roundID, Spec: &v1.RoundSpec{
+// exchange starts the round unless another worker has, publishes the pairs, and returns the event in which the round is Ready.
+func exchange(ctx context.Context, rounds v1.RoundsClient, pairs []*v1.Pair) (*v1.WatchRoundResponse, error) {
+	start := &v1.StartRoundRequest{RoundId: *roundID, Spec: &v1.RoundSpec{
 		Expected:    &v1.RoundSpec_WorkerCount{WorkerCount: uint32(*workers)},
 		ValueLength: &v1.RoundSpec_FixedValueBytes{FixedValueBytes: 8},
 		ValueType:   v1.ValueType_VALUE_TYPE_U64,
 		Plain:       !*private,
-	}})
-	if err != nil {
-		return "", err
-	}
-	uid := started.Round.RoundUid
-	published, err := rounds.PublishBatch(ctx, &v1.PublishBatchRequest{RoundUid: uid, Worker: *worker, Pairs: pairs})
-	if published.GetUnchecked() {
-		return "", errors.New("the round may have the counts of an earlier run; choose a new name with -round")
-	}
-	return uid, err
-}
-
-// wait returns the round once it is Ready.
-func wait(ctx context.Context, rounds v1.RoundsClient, uid string) (*v1.Round, error) {
-	changes, err := rounds.WatchRound(ctx, &v1.WatchRoundRequest{RoundUid: uid, OmitWorkers: true})
+	}}
+	publication := &v1.PublishBatchRequest{Start: start, Worker: *worker, Pairs: pairs}
+	events, err := rounds.Exchange(ctx, &v1.ExchangeRequest{Publication: publication, WithTable: !*private})
 	if err != nil {
 		return nil, err
 	}
 	for {
-		change, err := changes.Recv()
-		switch {
+		event, err := events.Recv()
+		switch change := event.GetChange(); {
 		case err != nil:
 			return nil, err
-		case change.Deleted:
+		case event.GetPublished().GetUnchecked():
+			return nil, errors.New("the round may have the counts of an earlier run; choose a new name with -round")
+		case change.GetDeleted():
 			return nil, errors.New("the round was deleted")
-		case change.Round.Phase == v1.Phase_PHASE_FAILED:
+		case change.GetRound().GetPhase() == v1.Phase_PHASE_FAILED:
 			return nil, errors.New(change.Round.FailureReason)
-		case change.Round.Phase == v1.Phase_PHASE_READY:
-			return change.Round, nil
+		case change.GetRound().GetPhase() == v1.Phase_PHASE_READY:
+			return change, nil
 		}
 	}
 }
 
-// download returns all pairs of a plain round.
-func download(ctx context.Context, retrieval v1.RetrievalClient, round *v1.Round) ([]*v1.Pair, error) {
+// allPairs returns the pairs of a plain round. Only a small one comes with its last event.
+func allPairs(ctx context.Context, retrieval v1.RetrievalClient, ready *v1.WatchRoundResponse) ([]*v1.Pair, error) {
+	encoding := ready.Table.GetEncoding()
+	if ready.Table == nil {
+		var err error
+		if encoding, err = download(ctx, retrieval, ready.Round); err != nil {
+			return nil, err
+		}
+	}
+	if len(encoding) < saltBytes {
+		return nil, errors.New("the encoding is too short")
+	}
+	var chunk v1.PublishChunk
+	err := proto.Unmarshal(encoding[saltBytes:], &chunk)
+	return chunk.Pairs, err
+}
+
+// download returns the encoding of a plain round.
+func download(ctx context.Context, retrieval v1.RetrievalClient, round *v1.Round) ([]byte, error) {
 	request := &v1.DownloadEncodingRequest{RoundUid: round.RoundUid, EncodingDigest: round.EncodingDigest}
 	parts, err := retrieval.DownloadEncoding(ctx, request)
 	if err != nil {
@@ -157,18 +171,12 @@ func download(ctx context.Context, retrieval v1.RetrievalClient, round *v1.Round
 	for {
 		message, err := parts.Recv()
 		if err == io.EOF {
-			break
+			return encoding, nil
 		} else if err != nil {
 			return nil, err
 		}
 		encoding = append(encoding, message.Part...)
 	}
-	if len(encoding) < saltBytes {
-		return nil, errors.New("the encoding is too short")
-	}
-	var chunk v1.PublishChunk
-	err = proto.Unmarshal(encoding[saltBytes:], &chunk)
-	return chunk.Pairs, err
 }
 
 // lookUp prints the counts of some keys. No node learns the keys, only their number rounded up to a multiple of six.

@@ -19,7 +19,7 @@ use attempts::AttemptRounds;
 use blocks::Positions;
 use packing::Packing;
 use parking_lot::Mutex;
-use silhouette_client::{Agreement, Client, Round, RoundUid};
+use silhouette_client::{Agreement, Client, Round, RoundUid, Wait};
 use tokio::time::{Instant, timeout};
 use values::Publication;
 
@@ -108,6 +108,8 @@ struct State {
     packed_rounds: HashSet<String>,
     /// The rounds that this worker has published to.
     rounds: HashMap<String, Publication>,
+    /// The rest of the call that has published to the latest of them, until that round is waited for.
+    latest_wait: Option<(RoundUid, Wait<'static>)>,
     /// Where the neighbours' values were in the last round.
     positions: Option<Positions>,
 }
@@ -179,6 +181,7 @@ impl Run {
             confirmed_attempt: None,
             packed_rounds: HashSet::new(),
             rounds: HashMap::new(),
+            latest_wait: None,
             positions: None,
         };
         let worker = worker.into();

@@ -4,14 +4,16 @@ use std::{mem, path::PathBuf, pin::pin, process, time::Duration};
 
 use parking_lot::Mutex;
 use pyo3::{exceptions::PyValueError, prelude::*, types::PyList};
-use silhouette_client::{Agreement, Client as Connection, ClientBuilder, Error, RoundName, RoundUid, ValueType};
+use silhouette_client::{
+    Agreement, Client as Connection, ClientBuilder, Error, Round, RoundName, RoundUid, ValueType, Wait,
+};
 
 use crate::{
     calls::{Progress, Started, log_warning, start},
     errors::raise,
     rounds::{DataClass, Name, Spec, Timeout, read_mode, seconds},
     series::{Series, parse_public_key},
-    values::{Listing, Pair, Pairs, RoundType, Values, encode_keys, encode_pairs, is_row_type, named_type},
+    values::{Listing, Pair, RoundType, Values, encode_keys, encode_pairs, is_row_type, named_type},
 };
 
 /// A client and its settings.
@@ -150,26 +152,11 @@ impl Client {
     ) -> Started<'py> {
         let client = self.connection()?;
         let timeout = timeout.map(|timeout| seconds("timeout", timeout)).transpose()?;
-        start(py, async move {
-            let wait = client.wait(uid(&client, round).await?);
-            let mut wait = wait.on_long_wait(|sentence| log_warning("silhouette_client", sentence));
-            if let Some(timeout) = timeout {
-                wait = wait.timeout(timeout);
-            }
-            if let Some(progress) = progress {
-                wait = wait.on_progress(move |round| {
-                    progress.get().set(round.workers_published.into(), round.workers_expected.into());
-                });
-            }
-            let ready = wait.await?;
-            if let Some(warning) = ready.describe_early_sealing() {
-                log_warning("silhouette_client", &warning);
-            }
-            Ok::<_, Error>(DataClass(ready))
-        })
+        start(py, async move { until_ready(client.wait(uid(&client, round).await?), timeout, progress).await })
     }
 
-    /// Starts a round, publishes encoded pairs to it, and waits for it, in as few round trips as possible.
+    #[pyo3(signature = (id, spec, worker, pairs, value_type, timeout=None, progress=None))]
+    #[expect(clippy::too_many_arguments, reason = "they are those of three calls")]
     fn exchange<'py>(
         &self,
         py: Python<'py>,
@@ -177,14 +164,16 @@ impl Client {
         spec: Spec,
         worker: String,
         pairs: &Bound<'py, PyAny>,
-        downloads: bool,
+        value_type: &Bound<'py, PyAny>,
+        timeout: Option<f64>,
+        progress: Option<Py<Progress>>,
     ) -> Started<'py> {
-        let (client, Pairs(pairs, _)) = (self.connection()?, encode_pairs(pairs, Some(ValueType::Bytes))?);
+        let (client, pairs) = (self.connection()?, encode_publication(pairs, value_type, Spec(spec.0.clone()))?);
+        let timeout = timeout.map(|timeout| seconds("timeout", timeout)).transpose()?;
         start(py, async move {
-            let publish = client.start_and_publish(id, &spec.0, worker, pairs);
-            let wait = client.wait(logging_wait_for_room(&client, publish).await?.round);
-            let wait = wait.on_long_wait(|sentence| log_warning("silhouette_client", sentence));
-            if downloads { wait.and_download() } else { wait }.await.map(DataClass)
+            let (_, wait) =
+                logging_wait_for_room(&client, client.exchange(id, &spec.0, worker, pairs).publish()).await?;
+            until_ready(wait, timeout, progress).await
         })
     }
 
@@ -298,6 +287,28 @@ pub(crate) fn encode_publication(
     encode_pairs(pairs, named_type(value_type)?)?
         .for_round(RoundType::of(&spec), is_row_type(value_type)?)
         .map_err(raise)
+}
+
+/// Runs a wait that logs through Python.
+async fn until_ready(
+    wait: Wait<'static>,
+    timeout: Option<Duration>,
+    progress: Option<Py<Progress>>,
+) -> Result<DataClass<Round>, Error> {
+    let mut wait = wait.on_long_wait(|sentence| log_warning("silhouette_client", sentence));
+    if let Some(timeout) = timeout {
+        wait = wait.timeout(timeout);
+    }
+    if let Some(progress) = progress {
+        wait = wait.on_progress(move |round| {
+            progress.get().set(round.workers_published.into(), round.workers_expected.into());
+        });
+    }
+    let ready = wait.await?;
+    if let Some(warning) = ready.describe_early_sealing() {
+        log_warning("silhouette_client", &warning);
+    }
+    Ok(DataClass(ready))
 }
 
 /// Makes a call, and logs once if it has to wait for room in the cluster, since no timeout ends that.

@@ -57,7 +57,14 @@ class Client:
         self, round: Round | str, timeout: float | None = None, progress: Progress | None = None
     ) -> Future[Round]: ...
     def exchange(
-        self, id: str, spec: RoundSpec, worker: str, pairs: Iterable[tuple[bytes, bytes]], downloads: bool
+        self,
+        id: str,
+        spec: RoundSpec,
+        worker: str,
+        pairs: Iterable[tuple[Hashable, Any]],
+        value_type: StoredType | None,
+        timeout: float | None = None,
+        progress: Progress | None = None,
     ) -> Future[Round]: ...
     def publish(
         self,

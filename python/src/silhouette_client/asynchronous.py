@@ -39,12 +39,17 @@ class AsyncClient(Connection):
     that has already begun continues in the background, and the next lookup uses it.
     """
 
+    async def exchange(self, id: str, spec: RoundSpec, worker: str, pairs: Pairs) -> Round:
+        """Does what `start_round`, `publish` and `wait` do, and returns the ready round. Every worker calls this."""
+        call = self._native.exchange(id, spec, worker, _values.pairs(pairs), None)
+        return with_row_type(await asyncio.wrap_future(call), spec)
+
     async def start_round(self, id: str, spec: RoundSpec) -> Round:
         """Starts a round, or returns it if it was started with the same spec. Every worker may call this.
 
         >>> import asyncio
         >>> from silhouette_client import RoundSpec, connect_async
-        >>> async def exchange():
+        >>> async def main():
         ...     async with connect_async() as client:
         ...         levels = await client.start_round("levels-2", RoundSpec(workers=2, value_type=int))
         ...         await asyncio.gather(
@@ -53,7 +58,7 @@ class AsyncClient(Connection):
         ...         )
         ...         await client.wait(levels)
         ...         return await client.get_many(levels, ["vertex-2", "vertex-3"])
-        >>> asyncio.run(exchange())
+        >>> asyncio.run(main())
         [5, None]
         """
         return with_row_type(await asyncio.wrap_future(self._native.start_round(id, spec)), spec)

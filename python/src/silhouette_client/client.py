@@ -49,6 +49,22 @@ class Client(Connection):
     the same settings. While a call waits, other threads keep running, and Ctrl-C interrupts the call.
     """
 
+    def exchange(self, id: str, spec: RoundSpec, worker: str, pairs: Pairs, timeout: float | None = None) -> Round:
+        """Does what `start_round`, `publish` and `wait` do, and returns the ready round. Every worker calls this.
+
+        In a small round, all of that takes one request, and the lookups that follow take none. After any error, the
+        call may be repeated with the same pairs. `timeout` limits the wait, which begins once the pairs are published.
+
+        >>> from silhouette_client import RoundSpec, connect
+        >>> with connect() as client:
+        ...     sums = client.exchange("sums-1", RoundSpec(workers=1, value_type=int), "worker-0", {"a": 3, "b": 11})
+        ...     client.get_many(sums, ["b", "c"])
+        [11, None]
+        """
+        progress = Progress()
+        call = self._native.exchange(id, spec, worker, _values.pairs(pairs), None, timeout, progress)
+        return with_row_type(result_shown(call, progress, "waiting", "workers"), spec)
+
     def start_round(self, id: str, spec: RoundSpec) -> Round:
         """Starts a round, or returns it if it was started with the same spec. Every worker may call this.
 
@@ -184,7 +200,7 @@ class Client(Connection):
             exactly: Pads the call to this many lookups, so that nodes do not learn the number of keys either. Use the
                 same number in all workers, and make it at least as large as any worker's number of keys.
             mode: `pir` sends private queries, `download` fetches the whole masked encoding, and `auto` downloads
-                if that takes at most 1.5 times the bytes of queries.
+                if the round is small, or if that takes at most 1.5 times the bytes of queries.
 
         >>> with connect() as client:
         ...     names = client.start_round("names-1", RoundSpec(workers=1))

@@ -234,7 +234,7 @@ class Steps:
         self.public = {worker: note["public"] for worker, note in notes.items()}
 
     def _exchange(self, id: str, spec: RoundSpec, pairs: list[tuple[bytes, bytes]]) -> Round:
-        round = result(self._client._native.exchange(id, spec, self._worker, pairs, spec is self._notes_spec))
+        round = result(self._client._native.exchange(id, spec, self._worker, pairs, "bytes"))
         if round.workers_published < round.workers_expected:
             missing = ", ".join(worker for worker in self._workers if worker not in round.workers)
             raise steps_error("ROUND_INCOMPLETE", f"{id} was sealed without {missing}; {NEW_NAME}")

@@ -101,6 +101,11 @@ impl Caller {
         self.refusal.clone().map_or(Ok(()), Err)
     }
 
+    /// The same caller, for a part of its call that does what the method at this path does; `None` if it may not call that.
+    pub(crate) fn for_method(&self, path: &str) -> Option<Self> {
+        Some(Self { principal: self.principal.clone().for_method(path).ok()?, ..self.clone() })
+    }
+
     /// Adds the caller to a request that is forwarded.
     pub(crate) fn write_headers(&self, headers: &mut HeaderMap) {
         self.principal.write_headers(headers);

@@ -86,6 +86,10 @@ pub(crate) const LOOKUP_METHODS: [&str; 3] =
 
 pub(crate) const DOWNLOAD_METHOD: &str = "/silhouette.v1.Retrieval/DownloadEncoding";
 
+/// The methods that wait for a round, and may bring its table.
+pub(crate) const WATCH_METHOD: &str = "/silhouette.v1.Rounds/WatchRound";
+pub(crate) const EXCHANGE_METHOD: &str = "/silhouette.v1.Rounds/Exchange";
+
 /// Whether the method at this path may be called without credentials and in plaintext.
 pub(super) fn is_public(path: &str) -> bool {
     path.starts_with("/grpc.health.v1.Health/") || path.starts_with("/grpc.reflection.")
@@ -109,7 +113,7 @@ fn allowed_roles(path: &str) -> Option<&'static [Role]> {
             &[Reader, Worker, Publisher, Coordinator, Administrator]
         }
         ("Rounds", "StartRound") => &[Worker, Publisher, Coordinator, Administrator],
-        ("Rounds", "PublishValues" | "PublishBatch" | "AttachManifest") => &[Worker, Publisher],
+        ("Rounds", "PublishValues" | "PublishBatch" | "Exchange" | "AttachManifest") => &[Worker, Publisher],
         ("Rounds", "SealRound") => &[Coordinator, Administrator],
         ("Rounds", "DeleteRound") => &[Publisher, Coordinator, Administrator],
         // A publisher checks the encoding of its list before it signs it.

@@ -3,6 +3,7 @@
 mod admission;
 mod batch;
 mod comparison;
+mod exchange;
 mod index_turns;
 mod manifest;
 mod migration;
@@ -21,6 +22,7 @@ use silhouette_proto::v1::{
 };
 use start::Starts;
 use tonic::{Request, Response, Status, Streaming};
+use watch::Watching;
 
 use super::{
     find_round, forward,
@@ -126,6 +128,12 @@ impl Rounds for RoundsService {
         self.forwarder.execute(self.node.member()?, request, local, forward).await
     }
 
+    type ExchangeStream = ResponseStream<v1::ExchangeResponse>;
+
+    async fn exchange(&self, request: Request<v1::ExchangeRequest>) -> Result<Response<Self::ExchangeStream>, Status> {
+        Ok(Response::new(exchange::exchange(self, request).await?))
+    }
+
     async fn seal_round(
         &self,
         request: Request<v1::SealRoundRequest>,
@@ -180,7 +188,7 @@ impl Rounds for RoundsService {
         &self,
         request: Request<v1::WatchRoundRequest>,
     ) -> Result<Response<Self::WatchRoundStream>, Status> {
-        Ok(Response::new(watch::watch(self.node.clone(), &Caller::of(&request), request.get_ref()).await?))
+        Ok(Response::new(watch::watch(self.node.clone(), Watching::of(&request)?, request.get_ref()).await?))
     }
 }
 

@@ -121,14 +121,18 @@ impl Header {
         let request = uid.zip(worker).zip(upload).map(|((uid, worker), upload)| Self { uid, worker, upload });
         fields.finish(request)
     }
+}
 
-    /// For a batch, which names no upload.
-    pub(crate) fn of_batch(batch: &v1::PublishBatchRequest, upload: UploadId) -> Result<Self, ApiError> {
-        let mut fields = Fields::default();
-        let uid = fields.take("round_uid", uid_of(&batch.round_uid));
-        let worker = fields.take("worker", batch.worker.parse::<WorkerName>());
-        fields.finish(uid.zip(worker).map(|(uid, worker)| Self { uid, worker, upload }))
+/// The worker of a batch that is not encoded, which must name its round in one way.
+pub(crate) fn batch_of_pairs(batch: &v1::PublishBatchRequest) -> Result<WorkerName, ApiError> {
+    let mut fields = Fields::default();
+    if batch.start.is_some() {
+        fields.require("round_uid", batch.round_uid.is_empty(), "a batch that starts its round has no round_uid");
+    } else {
+        fields.take("round_uid", uid_of(&batch.round_uid));
     }
+    let worker = fields.take("worker", batch.worker.parse::<WorkerName>());
+    fields.finish(worker)
 }
 
 /// The worker and the upload of an encoded batch, whose chunk must have the digest that came with it.
@@ -137,8 +141,8 @@ pub(crate) fn encoded_batch(
     batch: &v1::EncodedBatch,
 ) -> Result<(WorkerName, UploadId), ApiError> {
     let mut fields = Fields::default();
-    let is_alone = request.round_uid.is_empty() && request.pairs.is_empty();
-    fields.require("encoded", is_alone, "a request with an encoded batch has neither round_uid nor pairs");
+    let is_alone = request.round_uid.is_empty() && request.start.is_none() && request.pairs.is_empty();
+    fields.require("encoded", is_alone, "a request with an encoded batch has no round_uid, start or pairs");
     let digest = chunks_digest(Some(&batch.chunk).filter(|chunk| !chunk.is_empty()));
     fields.require("chunks_digest", batch.chunks_digest == digest[..], "chunks_digest is not the digest of the chunk");
     let worker = fields.take("worker", request.worker.parse::<WorkerName>());

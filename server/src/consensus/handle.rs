@@ -8,6 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures::future::join_all;
 use parking_lot::{Mutex, RwLockReadGuard};
 use raft::prelude::{Message, MessageType};
 use silhouette_proto::v1::PeerHeader;
@@ -117,17 +118,23 @@ impl Consensus {
         Ok(Submission(outcome))
     }
 
-    /// Proposes a report of this member, on the leader if that is another member, and waits until the leader has
-    /// applied it.
-    pub(crate) async fn report(&self, report: &Command) -> Result<(), Status> {
+    /// Proposes reports of this member, on the leader if that is another member, and waits until the leader has applied them.
+    pub(crate) async fn report(&self, reports: &[Command]) -> Result<(), Status> {
         let leader = self.status().borrow().leader.ok_or(ApiError::NoLeader)?;
-        if leader != self.member_id() {
-            return self.transport().submit_report(leader, report).await;
+        if leader == self.member_id() {
+            return Ok(self.propose_reports(reports.to_vec()).await?);
         }
-        match self.propose(report.clone()).await {
-            Ok(_) => Ok(()),
-            Err(error) => Err(ApiError::of_proposal(error, &self.state()).into()),
-        }
+        // A leader of 0.10 would ignore all but the first report of a call.
+        let per_call = if self.state().marks_rounds() { usize::MAX } else { 1 };
+        let calls = reports.chunks(per_call).map(|reports| self.transport().submit_reports(leader, reports));
+        join_all(calls).await.into_iter().collect()
+    }
+
+    /// Proposes a member's reports together, and waits until they are applied here. One that is refused does not hold up the others.
+    pub(crate) async fn propose_reports(&self, reports: Vec<Command>) -> Result<(), ApiError> {
+        let outcomes = join_all(reports.into_iter().map(|report| self.propose(report))).await;
+        let refusal = outcomes.into_iter().find_map(Result::err);
+        refusal.map_or(Ok(()), |error| Err(ApiError::of_proposal(error, &self.state())))
     }
 
     /// Proposes a membership change and waits until it has taken full effect, including the end of a joint

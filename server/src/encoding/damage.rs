@@ -82,6 +82,11 @@ impl DamageTracker {
         });
     }
 
+    /// Counts a fault that leaves nothing to repair.
+    pub(super) fn count(&self, part: DamagedPart) {
+        (self.observe)(part);
+    }
+
     /// Records why the last attempt to load a round has failed, if it has.
     pub(super) fn set_obstacle(&self, uid: RoundUid, error: Option<&StorageError>) {
         let mut obstacles = self.obstacles.lock();

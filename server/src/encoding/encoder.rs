@@ -59,13 +59,13 @@ pub(super) type Task = Box<dyn FnOnce() + Send>;
 pub(super) struct EncoderThreads(BTreeMap<Lane, mpsc::Sender<Task>>);
 
 impl EncoderThreads {
-    /// Returns the queue of the lane's thread, which outlives a task's panic. Fails if the thread cannot be started.
+    /// Returns the queue of the lane's thread. Fails if the thread cannot be started.
     pub(super) fn of(&mut self, lane: Lane) -> io::Result<mpsc::Sender<Task>> {
         let thread = match self.0.entry(lane) {
             Entry::Occupied(thread) => thread.into_mut(),
             Entry::Vacant(place) => {
                 let (sender, tasks) = mpsc::channel::<Task>();
-                let work = || tasks.into_iter().for_each(|task| drop(catch_unwind(AssertUnwindSafe(task))));
+                let work = || tasks.into_iter().for_each(|task| task());
                 thread::Builder::new().name("encoder".to_owned()).spawn(work)?;
                 place.insert(sender)
             }
@@ -74,23 +74,35 @@ impl EncoderThreads {
     }
 }
 
-/// Waits for the memory to encode a sealed round, and then encodes it on `thread`.
+/// What has become of each sealing in a job. Those that are missing have to be tried again.
+pub(super) type JobResults = Vec<(SealingId, Result<EncodeResult, EncoderError>)>;
+
+/// Waits for the memory to encode the first of some sealed rounds, and then encodes it on `thread`, together with as many of the others
+/// as find memory at once.
 pub(super) async fn encode_in_turn(
-    sealing @ (uid, _): SealingId,
+    sealings: Vec<SealingId>,
     thread: mpsc::Sender<Task>,
     pool: Arc<Pool>,
     consensus: Consensus,
     settings: EncodingSettings,
-) -> Result<EncodeResult, EncoderError> {
-    let bytes = consensus.state().live_round(uid).map(Round::encoding_memory_bytes).ok_or(EncoderError::Obsolete)?;
-    // The reconciler begins no round that exceeds the budget.
-    let permit = pool.acquire(bytes).await.map_err(|_| EncoderError::Obsolete)?;
-    let (done, result) = oneshot::channel();
+) -> JobResults {
+    let mut admitted = Vec::new();
+    for sealing @ (uid, _) in sealings {
+        let Some(bytes) = consensus.state().live_round(uid).map(Round::encoding_memory_bytes) else { continue };
+        // The reconciler begins no round that exceeds the budget.
+        let permit = if admitted.is_empty() { pool.acquire(bytes).await.ok() } else { pool.acquire_if_small(bytes) };
+        admitted.extend(permit.map(|permit| (sealing, permit)));
+    }
+    let encode_one = move |(sealing, permit)| {
+        let result = catch_unwind(AssertUnwindSafe(|| encode(sealing, permit, &consensus, &settings)));
+        // After a panic, it would panic again: report that this member cannot encode the round.
+        (sealing, result.unwrap_or_else(|_| Ok(EncodeResult::failed())))
+    };
+    let (done, results) = oneshot::channel();
     // The receiver is gone if the member has stopped.
-    let task = move || drop(done.send(encode(sealing, permit, &consensus, &settings)));
+    let task = move || drop(done.send(admitted.into_iter().map(encode_one).collect()));
     thread.send(Box::new(task)).expect("the thread runs for as long as its sender exists");
-    // If the thread panicked, it would panic again: report that this member cannot encode the round.
-    result.await.unwrap_or_else(|_| Ok(EncodeResult::failed()))
+    results.await.unwrap_or_default()
 }
 
 /// Encodes a sealed round.
@@ -107,8 +119,8 @@ fn encode(
     let buffers = recipe.buffers();
     let pairs = recipe.gather(&buffers, |keys| consensus.chunks(keys.to_vec()), threads)?;
     let input = recipe.input_digest(&buffers, &pairs, threads);
-    let result = if recipe.is_plain() {
-        let round = recipe.hold_plain(&pairs);
+    let result = if recipe.needs_only_sorting() {
+        let round = recipe.sort(&pairs);
         drop(pairs);
         drop(buffers);
         round
@@ -147,12 +159,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_lane_keeps_its_own_thread_even_after_a_panic() {
+    fn each_lane_keeps_its_own_thread() {
         let (mut threads, (sender, ids)) = (EncoderThreads::default(), mpsc::channel());
         let [first, other, second] = [Lane::Small, Lane::Large, Lane::Small].map(|lane| {
             let sender = sender.clone();
             let queue = threads.of(lane).expect("a thread");
-            queue.send(Box::new(|| std::panic::resume_unwind(Box::new(())))).expect("sent");
             queue.send(Box::new(move || sender.send(thread::current().id()).expect("sent"))).expect("sent");
             ids.recv().expect("the task has run")
         });

@@ -297,7 +297,8 @@ pub(super) fn agreed_format(state: &State, uid: RoundUid, agreed: FileDigests) -
     let round = state.live_round(uid)?;
     let ready = round.ready().filter(|ready| ready.encoding == agreed.encoding && ready.hint == agreed.hint)?;
     let plan = ready.parameters.plan(round.spec()).ok()?;
-    Some(ready.parameters.plain_bytes.map_or(Format::Table(plan), Format::Plain))
+    let table = if round.is_sorted() { Format::Sorted(plan) } else { Format::Table(plan) };
+    Some(ready.parameters.plain_bytes.map_or(table, Format::Plain))
 }
 
 #[cfg(test)]

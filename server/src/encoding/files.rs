@@ -86,8 +86,8 @@ impl EncodingFiles {
             let (length, hint) = (round.encoding_bytes(), round.hint());
             let parts =
                 (0..length).step_by(PART_BYTES).map(|start| round.encoding_part(start..length.min(start + PART_BYTES)));
-            self.write_parts(round.uid(), round.encoding_digest(), length as u64, parts)?;
             self.write_parts(round.uid(), round.hint_digest(), hint.len() as u64, iter::once(hint))?;
+            self.write_parts(round.uid(), round.encoding_digest(), length as u64, parts)?;
         }
         self.sync_names()
     }

@@ -90,16 +90,22 @@ pub(crate) enum Format {
     Table(Plan),
     /// The sorted pairs, in at most this many bytes.
     Plain(u64),
+    /// The [sorted](okvs::sorted) equations of a table, which are solved at its first query.
+    Sorted(Plan),
 }
 
 impl Format {
-    /// The sizes that a file may have. The hint of a plain round is empty, and is not stored.
+    /// The sizes that a file may have. The hint of a plain or sorted round is empty, and is not stored.
     pub(super) fn sizes(&self, file: RoundFile) -> RangeInclusive<u64> {
         match (self, file) {
             (Self::Table(plan), RoundFile::Encoding) => plan.encoding_bytes()..=plan.encoding_bytes(),
             (Self::Table(plan), RoundFile::Hint) => plan.hint_bytes()..=plan.hint_bytes(),
             (Self::Plain(bytes), RoundFile::Encoding) => 0..=*bytes,
-            (Self::Plain(_), RoundFile::Hint) => 0..=0,
+            (Self::Sorted(plan), RoundFile::Encoding) => {
+                let bytes = okvs::sorted::file_bytes(plan.shape());
+                bytes..=bytes
+            }
+            (Self::Plain(_) | Self::Sorted(_), RoundFile::Hint) => 0..=0,
         }
     }
 
@@ -124,8 +130,10 @@ pub(crate) struct HeldRound {
     pub(crate) uid: RoundUid,
     pub(crate) files: FileDigests,
     pub(crate) encoding_bytes: u64,
-    /// `None` if the round is plain.
+    /// `None` if the round is plain or sorted.
     pub(crate) table: Option<TableShape>,
+    /// The plan of a sorted round. Its file is only for other members: clients get its records, or its solution.
+    pub(crate) sorted: Option<Plan>,
 }
 
 impl HeldRound {
@@ -136,21 +144,23 @@ impl HeldRound {
         files: FileDigests,
         (start, encoding_bytes): (&[u8], u64),
     ) -> Result<Self, MismatchError> {
-        let table = match *format {
+        let (table, sorted) = match *format {
             Format::Table(plan) => {
-                Some(TableShape { plan, parameters: okvs::Encoding::file_parameters(start, encoding_bytes)? })
+                (Some(TableShape { plan, parameters: okvs::Encoding::file_parameters(start, encoding_bytes)? }), None)
             }
-            Format::Plain(_) => None,
+            Format::Plain(_) => (None, None),
+            Format::Sorted(plan) => (None, Some(plan)),
         };
         let has_shape = table.is_none_or(|table| table.parameters.shape() == table.plan.shape());
         if !has_shape || !format.sizes(RoundFile::Encoding).contains(&encoding_bytes) {
             return Err(MismatchError::Shape);
         }
-        Ok(Self { uid, files, encoding_bytes, table })
+        Ok(Self { uid, files, encoding_bytes, table, sorted })
     }
 
     pub(super) fn format(&self) -> Format {
-        self.table.map_or(Format::Plain(self.encoding_bytes), |table| Format::Table(table.plan))
+        let planned = self.table.map(|table| Format::Table(table.plan)).or(self.sorted.map(Format::Sorted));
+        planned.unwrap_or(Format::Plain(self.encoding_bytes))
     }
 
     pub(super) fn file_bytes(&self, file: RoundFile) -> u64 {

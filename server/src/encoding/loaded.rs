@@ -30,6 +30,16 @@ enum Content {
     Table(Box<Table>),
     /// The encoding's file.
     Plain(Bytes),
+    Sorted(Box<SortedTable>),
+}
+
+/// A sorted round, with the two forms in which clients get it. Each is served like a round of its own, under its own digests.
+struct SortedTable {
+    plan: Plan,
+    file: Bytes,
+    /// The beginning of the file, whose memory it shares.
+    records: Arc<LoadedRound>,
+    solution: Option<Arc<LoadedRound>>,
 }
 
 /// A Ready round in memory.
@@ -69,6 +79,24 @@ impl LoadedRound {
         }
     }
 
+    /// Holds the file of a sorted round.
+    pub(super) fn sorted(uid: RoundUid, plan: &Plan, file: Bytes) -> Result<Self, MismatchError> {
+        if file.len() as u64 != okvs::sorted::file_bytes(plan.shape()) {
+            return Err(MismatchError::Shape);
+        }
+        let records = Arc::new(Self::plain(uid, file.slice(..okvs::sorted::records_bytes(plan.shape()) as usize)));
+        let table = SortedTable { plan: *plan, file: file.clone(), records, solution: None };
+        Ok(Self { content: Content::Sorted(Box::new(table)), ..Self::plain(uid, file) })
+    }
+
+    /// The same sorted round, with the table that was solved from it.
+    pub(super) fn with_solution(mut self, solution: Arc<Self>) -> Self {
+        if let Content::Sorted(sorted) = &mut self.content {
+            sorted.solution = Some(solution);
+        }
+        self
+    }
+
     /// Reads the two files, which must have these digests. If the hint is missing, computes it on up to `threads`
     /// threads.
     pub(crate) fn read(
@@ -80,6 +108,7 @@ impl LoadedRound {
     ) -> Result<Self, MismatchError> {
         let round = match format {
             Format::Plain(_) => Self::plain(uid, encoding_file),
+            Format::Sorted(plan) => Self::sorted(uid, plan, encoding_file)?,
             Format::Table(plan) => {
                 // The budget has no room for a copy: the allocator would still hold the file while the matrix is filled.
                 let encoding = okvs::Encoding::from_vec(encoding_file.into())?;
@@ -137,6 +166,7 @@ impl LoadedRound {
             files: self.files(),
             encoding_bytes: self.encoding_bytes() as u64,
             table: self.table().map(|table| table.shape),
+            sorted: self.sorted_table().map(|sorted| sorted.plan),
         }
     }
 
@@ -146,22 +176,40 @@ impl LoadedRound {
 
     /// The memory that it takes.
     pub(super) fn memory_bytes(&self) -> u64 {
-        (self.content().len() + self.hint.len()) as u64
+        (self.content().len() + self.hint.len()) as u64 + self.solution().map_or(0, |solution| solution.memory_bytes())
     }
 
-    /// Returns what answers queries; `None` if the round is plain.
+    /// Returns what answers queries; `None` if the round is plain or sorted.
     pub(crate) fn table(&self) -> Option<&Table> {
         match &self.content {
             Content::Table(table) => Some(table),
-            Content::Plain(_) => None,
+            Content::Plain(_) | Content::Sorted(_) => None,
         }
     }
 
-    /// Returns the matrix or the plain encoding, as it is in memory.
+    fn sorted_table(&self) -> Option<&SortedTable> {
+        match &self.content {
+            Content::Sorted(sorted) => Some(sorted),
+            Content::Table(_) | Content::Plain(_) => None,
+        }
+    }
+
+    /// The records of a sorted round.
+    pub(crate) fn records(&self) -> Option<&Arc<Self>> {
+        Some(&self.sorted_table()?.records)
+    }
+
+    /// The table of a sorted round, if it has been solved.
+    pub(super) fn solution(&self) -> Option<&Arc<Self>> {
+        self.sorted_table()?.solution.as_ref()
+    }
+
+    /// Returns the matrix, or else the encoding's file, as it is in memory.
     pub(crate) fn content(&self) -> &[u8] {
         match &self.content {
             Content::Table(table) => table.database.cells(),
             Content::Plain(file) => file,
+            Content::Sorted(sorted) => &sorted.file,
         }
     }
 
@@ -175,7 +223,10 @@ impl LoadedRound {
 
     /// Returns the content of the encoding's file.
     pub fn encoding(&self) -> Bytes {
-        self.encoding_part(0..self.encoding_bytes())
+        match &self.content {
+            Content::Plain(file) => file.clone(),
+            Content::Table(_) | Content::Sorted(_) => self.encoding_part(0..self.encoding_bytes()),
+        }
     }
 
     /// Returns the size of the encoding's file in bytes.
@@ -185,10 +236,7 @@ impl LoadedRound {
 
     /// Returns a part of the encoding's file. A table's is rebuilt from the matrix.
     pub fn encoding_part(&self, range: Range<usize>) -> Bytes {
-        let table = match &self.content {
-            Content::Plain(file) => return Bytes::copy_from_slice(&file[range]),
-            Content::Table(table) => table,
-        };
+        let Some(table) = self.table() else { return Bytes::copy_from_slice(&self.content()[range]) };
         let header = okvs::Encoding::file_header(&table.shape.parameters);
         let behind = |end: usize| end.saturating_sub(header.len());
         let mut part = header[range.start.min(header.len())..range.end.min(header.len())].to_vec();
@@ -224,10 +272,11 @@ impl LoadedRound {
         Ok(ranges.map(move |range| Some(FilePart { bytes: loaded.upgrade()?.part(file, range), total_bytes })))
     }
 
-    /// Returns the BLAKE3 digest of the content at the time of the first call: when the round was read, or once its
-    /// files were written.
+    /// Returns the digest of the content. That of a matrix dates from the first call: when the round was read, or once its files were
+    /// written.
     pub(super) fn content_digest(&self) -> Digest {
-        *self.content_digest.get_or_init(|| Digest(*blake3::hash(self.content()).as_bytes()))
+        let digest_of_matrix = || Digest(*okvs::file_hasher().update(self.content()).finalize().as_bytes());
+        *self.content_digest.get_or_init(|| self.table().map_or(self.encoding_digest, |_| digest_of_matrix()))
     }
 
     /// Takes the digests of hint and content from other rounds, as if the data had changed since it was loaded.

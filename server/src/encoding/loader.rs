@@ -4,6 +4,7 @@
 
 use std::{
     collections::HashMap,
+    fmt::Display,
     num::NonZeroUsize,
     ops::Range,
     sync::Arc,
@@ -57,6 +58,8 @@ pub(super) struct Loader {
     /// One small and one large load run at a time, each in the order of their calls.
     small_turn: tokio::sync::Mutex<()>,
     large_turn: tokio::sync::Mutex<()>,
+    /// Likewise for [solving](super::solver).
+    pub(super) solving_turn: tokio::sync::Mutex<()>,
     /// The loads that are under way or wait for their turn. All calls for the same rounds share one.
     loads: Mutex<HashMap<Vec<RoundUid>, SharedLoad>>,
     suspects: mpsc::Sender<Arc<HeldRound>>,
@@ -81,8 +84,8 @@ impl Loader {
         threads: NonZeroUsize,
         suspects: mpsc::Sender<Arc<HeldRound>>,
     ) -> Self {
-        let (registry, misses, small_turn, large_turn, loads) = Default::default();
-        Self { pool, registry, files, threads, misses, small_turn, large_turn, loads, suspects }
+        let (registry, misses, small_turn, large_turn, solving_turn, loads) = Default::default();
+        Self { pool, registry, files, threads, misses, small_turn, large_turn, solving_turn, loads, suspects }
     }
 
     /// A round's table, if it is in memory. That counts as a use.
@@ -153,12 +156,17 @@ impl Loader {
         let (files, round, threads) = (Arc::clone(&self.files), Arc::clone(held), self.threads);
         let table = spawn_blocking(move || read_table(&files, &round, threads)).await.ok()?;
         let table = Arc::new(table.inspect_err(|error| self.suspect(held, error)).ok()?);
-        self.pool.insert(Arc::clone(&table), permit);
-        // The round may have ended meanwhile, and then nobody else would remove its table.
-        if self.registry.get(held.uid).is_none() {
-            self.pool.remove(held.uid);
-        }
+        self.cache(Arc::clone(&table), permit);
         Some(table)
+    }
+
+    pub(super) fn cache(&self, table: Arc<LoadedRound>, permit: Permit) {
+        let uid = table.uid();
+        self.pool.insert(table, permit);
+        // The round may have ended meanwhile, and then nobody else would remove its table.
+        if self.registry.get(uid).is_none() {
+            self.pool.remove(uid);
+        }
     }
 
     /// Loads a table if that takes only memory that is free. Returns whether it did.
@@ -198,10 +206,10 @@ impl Loader {
         }
         let (files, digest) = (Arc::clone(&self.files), held.files.of_file(file));
         let part = spawn_blocking(move || files.read_part(uid, digest, range)).await.ok()?;
-        part.map_err(|error| self.suspect(&held, &error.into())).ok()
+        part.map_err(|error| self.suspect(&held, &error)).ok()
     }
 
-    fn suspect(&self, held: &Arc<HeldRound>, error: &LoadError) {
+    pub(super) fn suspect(&self, held: &Arc<HeldRound>, error: &impl Display) {
         // If the queue is full, a later read or the periodic check finds the damage.
         if self.registry.is_current(held) && self.suspects.try_send(Arc::clone(held)).is_ok() {
             tracing::warn!(uid = %held.uid, %error, "cannot read a held round; checking its files");

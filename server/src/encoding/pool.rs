@@ -107,7 +107,7 @@ impl Pool {
             return Err(ExceedsBudget);
         }
         if self.shares.is_small(bytes) {
-            return Ok(self.acquire_small(bytes as u32).await);
+            return Ok(self.acquire_small(bytes).await);
         }
         let _turn = self.turn.lock().await;
         let mut waiting = None;
@@ -123,12 +123,18 @@ impl Pool {
         }
     }
 
-    async fn acquire_small(&self, bytes: u32) -> Permit {
-        if let Ok(permit) = Arc::clone(&self.small_jobs).try_acquire_many_owned(bytes) {
-            return Permit::Small(permit);
+    /// Takes the memory of a small job, unless that means waiting.
+    pub(super) fn acquire_if_small(&self, bytes: u64) -> Option<Permit> {
+        let bytes = self.shares.is_small(bytes).then_some(bytes as u32)?;
+        Arc::clone(&self.small_jobs).try_acquire_many_owned(bytes).ok().map(Permit::Small)
+    }
+
+    async fn acquire_small(&self, bytes: u64) -> Permit {
+        if let Some(permit) = self.acquire_if_small(bytes) {
+            return permit;
         }
         let _waiting = Waiter::new(&self.waiting);
-        Permit::Small(Arc::clone(&self.small_jobs).acquire_many_owned(bytes).await.expect("it is never closed"))
+        Permit::Small(Arc::clone(&self.small_jobs).acquire_many_owned(bytes as u32).await.expect("it is never closed"))
     }
 
     fn attempt(&self, bytes: u64) -> Attempt {

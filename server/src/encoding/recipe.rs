@@ -10,7 +10,9 @@ use silhouette_pir::{
     Plan,
     okvs::{self, EncodeError, in_parallel},
 };
-use silhouette_proto::{PairDigest, PairSlices, chunk_pairs, chunks_digest, encode_plain, pair_digest, sort_digests};
+use silhouette_proto::{
+    PairDigest, PairSlices, SMALL_TABLE_BYTES, chunk_pairs, chunks_digest, encode_plain, pair_digest, sort_digests,
+};
 use zeroize::{Zeroize, Zeroizing};
 
 use super::{held::MismatchError, loaded::LoadedRound};
@@ -20,9 +22,6 @@ use crate::{
     storage::StorageError,
 };
 
-/// Encodings up to this size take a few milliseconds on one thread. The smallest round with default values has 82 KiB.
-const SMALL_BYTES: u64 = 256 << 10;
-
 /// The parameters for encoding one sealing of a round.
 pub struct Recipe {
     uid: RoundUid,
@@ -30,6 +29,7 @@ pub struct Recipe {
     cell_seed: SecretSeed,
     /// The dimensions that follow from the parameters.
     plan: Plan,
+    is_sorted: bool,
     on_conflict: OnConflict,
     chunks: Vec<ChunkKey>,
 }
@@ -63,6 +63,7 @@ impl Recipe {
             parameters,
             cell_seed,
             plan,
+            is_sorted: round.is_sorted(),
             on_conflict: round.spec().on_conflict,
             chunks: round.published_chunks(),
         })
@@ -71,7 +72,7 @@ impl Recipe {
     /// Whether the round is so small that starting threads would take longer than they save.
     pub(super) fn is_small(&self) -> bool {
         // A plain round is little more than copied.
-        self.parameters.plain_bytes.map_or(self.plan.encoding_bytes(), |bytes| bytes / 16) <= SMALL_BYTES
+        self.parameters.plain_bytes.map_or(self.plan.encoding_bytes(), |bytes| bytes / 16) <= SMALL_TABLE_BYTES
     }
 
     /// The chunks that hold the pairs.
@@ -117,13 +118,18 @@ impl Recipe {
         Ok(okvs::encode(pairs.as_slice(), self.plan.shape(), &hash_seed, &cell_seed, threads, accept)?)
     }
 
-    /// Whether the round is plain, so that [`Recipe::hold_plain`] replaces encoding.
-    pub(super) const fn is_plain(&self) -> bool {
-        self.parameters.plain_bytes.is_some()
+    /// Whether the round is plain or sorted, so that [`Recipe::sort`] replaces encoding.
+    pub(super) const fn needs_only_sorting(&self) -> bool {
+        self.is_sorted || self.parameters.plain_bytes.is_some()
     }
 
-    /// Sorts the pairs of a plain round into its encoding.
-    pub(super) fn hold_plain(&self, pairs: &Pairs<'_>) -> Result<LoadedRound, RecipeError> {
+    /// Sorts the pairs of a plain round into its encoding, or else their equations.
+    pub(super) fn sort(&self, pairs: &Pairs<'_>) -> Result<LoadedRound, RecipeError> {
+        if self.is_sorted {
+            let (hash_seed, cell_seed) = (self.parameters.hash_seed(), self.cell_seed.to_cell_seed());
+            let file = okvs::sorted::encode(pairs.as_slice(), self.plan.shape(), &hash_seed, &cell_seed)?;
+            return Ok(LoadedRound::sorted(self.uid, &self.plan, file.into())?);
+        }
         let secret = blake3::derive_key("silhouette 0.4 salt of a plain round", self.cell_seed.expose());
         let file = encode_plain(&secret.as_chunks().0[0], pairs.0.clone()).map_err(|_| RecipeError::RepeatedKey)?;
         Ok(LoadedRound::plain(self.uid, file.into()))

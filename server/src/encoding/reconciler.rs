@@ -18,7 +18,7 @@ use super::{
     DamagedPart, EncodingSettings, LoadedRound,
     attention::Attention,
     damage::DamageTracker,
-    encoder::{EncodeResult, EncoderError, EncoderThreads, encode_in_turn},
+    encoder::{EncodeResult, EncoderError, EncoderThreads, JobResults, encode_in_turn},
     eraser::Eraser,
     fetcher::{Arrival, Fetcher, agreed_format},
     held::{FileDigests, HeldRound},
@@ -51,10 +51,10 @@ const PAUSE_FACTOR: u32 = 9;
 /// How many rounds the fetchers may obtain between two passes.
 const ARRIVALS_PER_PASS: usize = 256;
 
-/// An encode that is in progress, or waits for memory.
+/// Encodes that are in progress, or wait for memory.
 struct Job {
-    sealing: SealingId,
-    result: AbortOnDropHandle<Result<EncodeResult, EncoderError>>,
+    sealings: Vec<SealingId>,
+    results: AbortOnDropHandle<JobResults>,
 }
 
 /// The result of an encode here, for a round that is not held.
@@ -137,9 +137,9 @@ impl EncodingReconciler {
         // Dropping the set ends the helpers, also if this task is aborted.
         let mut helpers = JoinSet::new();
         let consensus = self.consensus.clone();
-        let send = move |report| {
+        let send = move |reports: Vec<_>| {
             let consensus = consensus.clone();
-            async move { consensus.report(&report).await }
+            async move { consensus.report(&reports).await }
         };
         helpers.spawn(super::reporter::report(send, reports));
         // Small rounds have a fetcher of their own, so that they never wait for a large one.
@@ -171,7 +171,11 @@ impl EncodingReconciler {
             self.set_aside(&work.divergent).await;
             let needed: BTreeSet<_> = view.rounds.iter().map(|round| (round.uid, round.reseal)).collect();
             let next_retry = self.unstored.retain(|sealing| needed.contains(&sealing));
-            self.unstored.start_writing(&work.store, &self.loader.files, self.consensus.store().log());
+            let may_wait = view.reports_early && !self.loader.pool.is_awaited();
+            let next_write = self.unstored.next_write(&work.store).filter(|_| may_wait);
+            if next_write.is_none() {
+                self.unstored.start_writing(&work.store, &self.loader.files, self.consensus.store().log());
+            }
             self.drop_unneeded(&work).await;
             self.eraser.start(&self.consensus, &self.loader.files);
             self.settle(&view, &work);
@@ -180,7 +184,7 @@ impl EncodingReconciler {
             replace(&small_missing, small);
             replace(&large_missing, large);
             if self.pause.is_none() {
-                work.encode.into_iter().for_each(|(lane, sealing)| self.start_encode(lane, sealing));
+                work.encode.into_iter().for_each(|(lane, sealings)| self.start_encode(lane, sealings));
             }
             tokio::select! {
                 Ok(()) = after(not_before, applied.changed()) => {}
@@ -190,7 +194,7 @@ impl EncodingReconciler {
                     obtained.drain(..).for_each(|arrival| self.receive(arrival));
                 }
                 Some(check) = checks.recv() => self.repair(check).await,
-                (sealing, result) = encode_finished(&mut self.jobs) => self.finish_encode(sealing, result),
+                (lane, results) = job_finished(&mut self.jobs) => self.finish_job(lane, results),
                 written = self.unstored.written() => {
                     for (round, result) in written {
                         self.finish_storing(round, result);
@@ -198,7 +202,7 @@ impl EncodingReconciler {
                 }
                 () = self.eraser.finished() => {}
                 () = reached(self.pause) => self.pause = None,
-                () = reached(next_retry) => {}
+                () = reached(next_retry.into_iter().chain(next_write).min()) => {}
             }
         }
     }
@@ -227,7 +231,7 @@ impl EncodingReconciler {
             results: self.results.iter().map(|(uid, result)| (*uid, (result.reseal, result.outcome))).collect(),
             held: held.collect(),
             not_on_disk: self.not_on_disk.clone(),
-            encoding: self.jobs.iter().map(|(lane, job)| (*lane, job.sealing)).collect(),
+            encoding: self.jobs.iter().map(|(lane, job)| (*lane, job.sealings.clone())).collect(),
             unstored: self.unstored.sealings().collect(),
             postponed: self.unstored.postponed(&self.loader.files).collect(),
             is_memory_awaited: self.loader.pool.is_awaited(),
@@ -441,12 +445,13 @@ impl EncodingReconciler {
     }
 
     /// Encodes on the lane's thread, once there is memory for that.
-    fn start_encode(&mut self, lane: Lane, sealing: SealingId) {
+    fn start_encode(&mut self, lane: Lane, sealings: Vec<SealingId>) {
         match self.threads.of(lane) {
             Ok(thread) => {
                 let pool = Arc::clone(&self.loader.pool);
-                let encoding = encode_in_turn(sealing, thread, pool, self.consensus.clone(), self.settings.clone());
-                self.jobs.insert(lane, Job { sealing, result: AbortOnDropHandle::new(tokio::spawn(encoding)) });
+                let encoding =
+                    encode_in_turn(sealings.clone(), thread, pool, self.consensus.clone(), self.settings.clone());
+                self.jobs.insert(lane, Job { sealings, results: AbortOnDropHandle::new(tokio::spawn(encoding)) });
             }
             Err(error) => {
                 tracing::error!(%error, "could not start a thread for encoding");
@@ -455,9 +460,15 @@ impl EncodingReconciler {
         }
     }
 
+    fn finish_job(&mut self, lane: Lane, results: JobResults) {
+        self.jobs.remove(&lane);
+        for (sealing, result) in results {
+            self.finish_encode(sealing, result);
+        }
+    }
+
     /// Handles the result of an encode.
     fn finish_encode(&mut self, (uid, reseal): SealingId, result: Result<EncodeResult, EncoderError>) {
-        self.jobs.retain(|_, job| job.sealing != (uid, reseal));
         // The round may have been fetched, or have ended, in the meantime.
         self.attention.wake(uid);
         match result {
@@ -490,7 +501,10 @@ impl EncodingReconciler {
                 self.known_files.extend(files.digests());
                 let is_held = registry.get(uid).is_some_and(|held| held.files == files);
                 // Otherwise the round has ended, or was sealed again.
-                if is_held || self.results.get(&uid).and_then(|result| FileDigests::of(result.outcome)) == Some(files) {
+                let is_needed =
+                    is_held || self.results.get(&uid).and_then(|result| FileDigests::of(result.outcome)) == Some(files);
+                let is_solved = pool.peek(&round.held()).is_some_and(|cached| cached.solution().is_some());
+                if is_needed && !is_solved {
                     pool.insert(round, permit);
                 }
                 if is_held {
@@ -506,15 +520,15 @@ impl EncodingReconciler {
     }
 }
 
-/// Waits for the end of an encode; forever if there is none.
-async fn encode_finished(jobs: &mut BTreeMap<Lane, Job>) -> (SealingId, Result<EncodeResult, EncoderError>) {
+/// Waits for the end of a job, or forever if no job is running.
+async fn job_finished(jobs: &mut BTreeMap<Lane, Job>) -> (Lane, JobResults) {
     if jobs.is_empty() {
         return std::future::pending().await;
     }
-    let results = jobs.values_mut().map(|Job { sealing, result }| result.map(move |result| (*sealing, result)));
-    let ((sealing, result), ..) = select_all(results).await;
+    let results = jobs.iter_mut().map(|(lane, job)| (&mut job.results).map(move |results| (*lane, results)));
+    let ((lane, results), ..) = select_all(results).await;
     // The task is cancelled only if the runtime is shutting down.
-    (sealing, result.unwrap_or(Err(EncoderError::Obsolete)))
+    (lane, results.unwrap_or_default())
 }
 
 /// Waits for an event, and at least until `not_before`.

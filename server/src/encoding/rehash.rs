@@ -133,7 +133,8 @@ async fn check_round(held: &Arc<HeldRound>, loader: &Loader, pause: Duration) ->
     let hint_file_is_intact = is_intact(RoundFile::Hint, hint_hasher).await?;
     // Memory comes last, since damaged files are written again from it.
     let table = loader.pool.peek(held).as_ref().map_or_default(Arc::downgrade);
-    let memory_is_intact = is_unchanged(&table, pause).await?;
+    let solution = table.upgrade().map_or_default(|table| table.solution().map_or_default(Arc::downgrade));
+    let memory_is_intact = is_unchanged(&table, pause).await? && is_unchanged(&solution, pause).await?;
     Ok(IntegrityCheck { held: Arc::clone(held), table, memory_is_intact, encoding_file_is_intact, hint_file_is_intact })
 }
 
@@ -147,7 +148,7 @@ async fn is_unchanged(table: &Weak<LoadedRound>, pause: Duration) -> Result<bool
     let expected = |round: Arc<LoadedRound>| {
         [
             (Source::Hint(table.clone()), round.hint().len(), hint_hasher as fn() -> Hasher, round.hint_digest()),
-            (Source::Content(table.clone()), round.content().len(), Hasher::new, round.content_digest()),
+            (Source::Content(table.clone()), round.content().len(), file_hasher, round.content_digest()),
         ]
     };
     for (source, length, hasher, digest) in table.upgrade().map(expected).into_iter().flatten() {

@@ -16,24 +16,25 @@ const REPEAT_PAUSE: Duration = Duration::from_secs(2);
 /// Maximum number of reports under way. A new member has two for each round that the cluster keeps.
 const MAX_IN_FLIGHT: usize = 64;
 
-/// Sends the reports in `due`, in their order. Many are under way at once, because the leader holds back those that are not
-/// urgent.
-pub(super) async fn report<Sent>(send: impl Fn(Command) -> Sent, mut due: watch::Receiver<Vec<Command>>)
+/// Sends the reports in `due`, in their order, and those that become due together in one batch. Several batches are under way at once,
+/// because the leader holds back reports that are not urgent.
+pub(super) async fn report<Sent>(send: impl Fn(Vec<Command>) -> Sent, mut due: watch::Receiver<Vec<Command>>)
 where
     Sent: Future<Output = Result<(), Status>>,
 {
     // The reports that are under way or in their pause, in encoded form.
-    let mut recent = HashSet::new();
+    let (mut recent, mut in_flight) = (HashSet::new(), 0);
     let (mut deliveries, mut pauses) = (FuturesUnordered::new(), FuturesUnordered::new());
     loop {
-        for report in due.borrow_and_update().iter() {
-            if deliveries.len() == MAX_IN_FLIGHT {
-                break;
-            }
+        let unless_recent = |report: &Command| {
             let encoded = rmp_serde::to_vec(report).unwrap_or_default();
-            if recent.insert(encoded.clone()) {
-                deliveries.push(send(report.clone()).map(|outcome| (encoded, outcome)));
-            }
+            recent.insert(encoded.clone()).then(|| (report.clone(), encoded))
+        };
+        let (batch, encoded): (Vec<_>, Vec<_>) =
+            due.borrow_and_update().iter().filter_map(unless_recent).take(MAX_IN_FLIGHT - in_flight).unzip();
+        if !batch.is_empty() {
+            in_flight += batch.len();
+            deliveries.push(send(batch).map(|outcome| (encoded, outcome)));
         }
         tokio::select! {
             changed = due.changed() => {
@@ -41,26 +42,23 @@ where
                     return;
                 }
             }
-            Some(delivered) = deliveries.next() => pauses.push(pause(delivered)),
-            Some(ended) = pauses.next() => {
-                recent.remove(&ended);
+            Some((delivered, outcome)) = deliveries.next() => {
+                in_flight -= delivered.len();
+                pauses.push(pause(outcome).map(|()| delivered));
             }
-        }
-        // Many may end together, and one pass is enough for all of them.
-        while let Some(Some(delivered)) = deliveries.next().now_or_never() {
-            pauses.push(pause(delivered));
-        }
-        while let Some(Some(ended)) = pauses.next().now_or_never() {
-            recent.remove(&ended);
+            Some(ended) = pauses.next() => {
+                for report in &ended {
+                    recent.remove(report);
+                }
+            }
         }
     }
 }
 
-/// Returns a report when it may be sent again.
-async fn pause((report, outcome): (Vec<u8>, Result<(), Status>)) -> Vec<u8> {
+/// Returns when the reports of a batch with this outcome may be sent again.
+async fn pause(outcome: Result<(), Status>) {
     let outcome = outcome.inspect_err(|status| tracing::debug!(%status, "could not deliver a report"));
     sleep(if outcome.is_ok() { REPEAT_PAUSE } else { RETRY_PAUSE }).await;
-    report
 }
 
 #[cfg(test)]
@@ -77,8 +75,8 @@ mod tests {
         let held = |round| Command::ReportHeld { uid: RoundUid([round; 16]), member: MemberId(1) };
         let (_due, reports) = watch::channel((0..200).map(held).collect());
         let (sent, answers) = (Cell::new(0), Semaphore::new(0));
-        let send = |_| {
-            sent.set(sent.get() + 1);
+        let send = |batch: Vec<_>| {
+            sent.set(sent.get() + batch.len());
             async {
                 answers.acquire().await.expect("it is open").forget();
                 Ok(())
@@ -86,7 +84,7 @@ mod tests {
         };
         let mut reporting = pin!(unconstrained(report(send, reports)));
         assert_eq!((reporting.as_mut().now_or_never(), sent.get()), (None, 64));
-        answers.add_permits(10);
-        assert_eq!((reporting.as_mut().now_or_never(), sent.get()), (None, 74));
+        answers.add_permits(1);
+        assert_eq!((reporting.as_mut().now_or_never(), sent.get()), (None, 128));
     }
 }

@@ -18,9 +18,12 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
 /// Rounds that wait to be stored share their syncs, but none is reported before the last is written. So a batch has at most
 /// this many rounds ...
-const BATCH_ROUNDS: usize = 16;
+const BATCH_ROUNDS: usize = 32;
 /// ... and this many bytes, unless it is a single round.
-const BATCH_BYTES: usize = 1 << 20;
+const BATCH_BYTES: usize = 4 << 20;
+
+/// Unless it is full, a batch begins at least this long after the previous one. Its rounds are served from memory meanwhile.
+const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether each round of a batch was stored.
 type Results = Vec<Result<(), StorageError>>;
@@ -34,6 +37,8 @@ pub(super) struct UnstoredEncodings {
     postponed: BTreeMap<RoundUid, (u64, Instant)>,
     /// Those that are being written.
     writing: Option<(Vec<SealingId>, JoinHandle<Results>)>,
+    /// When the latest batch began.
+    batch_begun: Option<Instant>,
 }
 
 impl UnstoredEncodings {
@@ -89,6 +94,13 @@ impl UnstoredEncodings {
         self.retries.values().chain(self.postponed.values().map(|(_, retry)| retry)).min().copied()
     }
 
+    /// When to write these encodings, if they had better wait for more.
+    pub(super) fn next_write(&self, due: &[SealingId]) -> Option<Instant> {
+        let bytes = || due.iter().filter_map(|sealing| self.rounds.get(sealing)).map(|(round, _)| file_bytes(round));
+        let has_room = (1..BATCH_ROUNDS).contains(&due.len()) && bytes().sum::<usize>() < BATCH_BYTES;
+        Some(self.batch_begun? + BATCH_INTERVAL).filter(|next| has_room && *next > Instant::now())
+    }
+
     /// Unless encodings are being written, begins with the first of these that does not wait for a retry, and with the small ones
     /// that follow it.
     pub(super) fn start_writing(&mut self, due: &[SealingId], files: &Arc<EncodingFiles>, log: &Arc<RaftLog>) {
@@ -107,6 +119,7 @@ impl UnstoredEncodings {
         }
         if !rounds.is_empty() {
             let (files, log) = (Arc::clone(files), Arc::clone(log));
+            self.batch_begun = Some(Instant::now());
             self.writing = Some((sealings, spawn_blocking(move || store_each(&rounds, &files, &log))));
         }
     }

@@ -17,7 +17,10 @@ const PLAIN_SPEEDUP: u64 = 16;
 /// Rounds below this cost take a second or two at most. That includes a hashed list of a million keys.
 const MEDIUM_COST_BYTES: u64 = 32 << 20;
 
-/// Each lane encodes one round at a time, so a round never waits for a much larger one, unless memory is short.
+/// How many small rounds one job encodes. They share a pass of the reconciler and the call for their reports.
+const SMALL_ROUNDS_PER_JOB: usize = 8;
+
+/// Each lane runs one job at a time, so a round never waits for a much larger one, unless memory is short.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
     /// For rounds that take their memory from the share for small jobs.
@@ -77,7 +80,17 @@ pub(super) enum PhaseView {
         awaits_storage: bool,
         /// Whether it may depend on this member's pairs, and this member can still read them.
         needs_encoding: bool,
+        /// Set if encoding it is quicker than fetching it, which holds for a small round that needs no solving while its pairs exist.
+        quick_encode: Option<QuickEncode>,
     },
+}
+
+/// Whether a quick encode of a Ready round can begin.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum QuickEncode {
+    Now,
+    /// The round's latest change is still being written.
+    Soon,
 }
 
 /// The relevant part of the state.
@@ -107,7 +120,7 @@ pub(super) struct LocalEncodings {
     /// Ready rounds that were not found on disk.
     pub(super) not_on_disk: BTreeSet<RoundUid>,
     /// The sealings that are being encoded.
-    pub(super) encoding: BTreeMap<Lane, SealingId>,
+    pub(super) encoding: BTreeMap<Lane, Vec<SealingId>>,
     /// The sealings that were encoded, but are not on disk yet.
     pub(super) unstored: BTreeSet<SealingId>,
     /// The rounds whose encodings were dropped since they could not be stored. They wait for room on the disk.
@@ -128,7 +141,7 @@ pub(super) struct MissingRound {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Work {
     /// The sealings to encode next, in the lanes that are free.
-    pub(super) encode: BTreeMap<Lane, SealingId>,
+    pub(super) encode: BTreeMap<Lane, Vec<SealingId>>,
     /// The encodings to write to disk, oldest first.
     pub(super) store: Vec<SealingId>,
     /// Rounds encoded here that have become Ready with the same result, and can be held.
@@ -164,7 +177,7 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
         let result =
             local.results.get(&round.uid).filter(|(reseal, _)| *reseal == round.reseal).map(|(_, outcome)| *outcome);
         let is_unstored = local.unstored.contains(&(round.uid, round.reseal));
-        let is_encoding = local.encoding.values().any(|sealing| *sealing == (round.uid, round.reseal));
+        let is_encoding = local.encoding.values().flatten().any(|sealing| *sealing == (round.uid, round.reseal));
         let due = match &round.phase {
             PhaseView::Sealed { .. } => {
                 if result.is_some() {
@@ -193,7 +206,7 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
                     if result.and_then(FileDigests::of) == Some(*agreed) {
                         work.keep_results.insert(round.uid);
                         work.hold.push(round.uid);
-                    } else if !is_encoding && !is_unstored {
+                    } else if !is_encoding && !is_unstored && quick_encode(round, local).is_none() {
                         let (uid, agreed, sources) = (round.uid, *agreed, sources.clone());
                         work.obtain.push(MissingRound { uid, agreed, sources });
                     }
@@ -216,7 +229,8 @@ pub(super) fn decide(view: &View, local: &LocalEncodings) -> Work {
     }
     work.add_destroyed(view);
     let free = Lane::ALL.into_iter().filter(|lane| !local.encoding.contains_key(lane));
-    work.encode = free.filter_map(|lane| Some((lane, next_to_encode(view, local, lane)?))).collect();
+    work.encode =
+        free.map(|lane| (lane, next_to_encode(view, local, lane))).filter(|(_, job)| !job.is_empty()).collect();
     work
 }
 
@@ -275,22 +289,36 @@ fn report(view: &View, round: &RoundView, outcome: EncodingOutcome) -> Command {
     Command::ReportEncoding { uid: round.uid, reseal: round.reseal, member: view.member, outcome }
 }
 
-/// Returns the lane's earliest sealed round that has not been encoded here. If it was reported before a restart, it is not
-/// needed until it is Ready. Ready rounds that depend on this member's pairs come first.
-fn next_to_encode(view: &View, local: &LocalEncodings, lane: Lane) -> Option<SealingId> {
-    let has_no_result =
-        |round: &&RoundView| local.results.get(&round.uid).is_none_or(|(reseal, _)| *reseal != round.reseal);
-    let is_possible = |round: &&RoundView| !round.is_oversized && !local.postponed.contains(&round.uid);
-    let in_lane = view.rounds.iter().filter(|round| round.lane == lane).filter(is_possible);
-    let waiting = in_lane.filter(has_no_result).filter_map(|round| {
+/// Whether this member has yet to try encoding a round, and can.
+fn may_encode(round: &RoundView, local: &LocalEncodings) -> bool {
+    let has_no_result = local.results.get(&round.uid).is_none_or(|(reseal, _)| *reseal != round.reseal);
+    has_no_result && !round.is_oversized && !local.postponed.contains(&round.uid)
+}
+
+/// Whether to encode a round that has become Ready without this member. On a busy cluster, the slowest member meets that all the time.
+fn quick_encode(round: &RoundView, local: &LocalEncodings) -> Option<QuickEncode> {
+    let PhaseView::Ready { quick_encode, .. } = round.phase else { return None };
+    quick_encode
+        .filter(|_| round.reported.is_none() && !local.held.contains_key(&round.uid) && may_encode(round, local))
+}
+
+/// Returns the lane's earliest sealed rounds that have not been encoded here. If one was reported before a restart, it is not
+/// needed until it is Ready. Ready rounds come first.
+fn next_to_encode(view: &View, local: &LocalEncodings, lane: Lane) -> Vec<SealingId> {
+    let in_lane = view.rounds.iter().filter(|round| round.lane == lane && may_encode(round, local));
+    let waiting = in_lane.filter_map(|round| {
         let since = match round.phase {
             PhaseView::Sealed { sealed_at, readable: true } if round.reported.is_none() => sealed_at,
             PhaseView::Ready { needs_encoding: true, .. } if local.not_on_disk.contains(&round.uid) => ClusterTime(0),
+            _ if quick_encode(round, local) == Some(QuickEncode::Now) => ClusterTime(0),
             _ => return None,
         };
         Some((since, round.order, (round.uid, round.reseal)))
     });
-    waiting.min().map(|(_, _, sealing)| sealing)
+    let mut waiting: Vec<_> = waiting.collect();
+    waiting.sort_unstable();
+    let rounds = if lane == Lane::Small { SMALL_ROUNDS_PER_JOB } else { 1 };
+    waiting.into_iter().take(rounds).map(|(_, _, sealing)| sealing).collect()
 }
 
 /// The held rounds for which `work` leaves nothing to do, with their files.
@@ -319,11 +347,10 @@ pub(super) fn view(
     fenced: bool,
     has_key: impl Fn(RoundUid) -> bool,
 ) -> View {
-    let can_be_read = |round: &Round| round.record.revision <= stored && has_key(round.uid());
     let rounds = attention
         .watched
         .iter()
-        .filter_map(|uid| round_view(state, state.live_round(*uid)?, (member, memory), can_be_read));
+        .filter_map(|uid| round_view(state, state.live_round(*uid)?, (member, memory), stored, &has_key));
     let rounds = rounds.collect();
     let destroyed = attention.undestroyed.iter().copied().filter(|uid| !has_key(*uid)).collect();
     let (in_configuration, reports_early) = (state.configuration().raft.contains(member), !state.report_means_stored());
@@ -334,9 +361,13 @@ fn round_view(
     state: &State,
     round: &Round,
     (member, memory): (MemberId, MemoryShares),
-    can_be_read: impl Fn(&Round) -> bool,
+    stored: LogIndex,
+    has_key: impl Fn(RoundUid) -> bool,
 ) -> Option<RoundView> {
-    let is_readable = || round.encoding_plan().is_some() && can_be_read(round);
+    let (lane, is_written) = (Lane::of(round, memory), round.record.revision <= stored);
+    let has_pairs = || round.encoding_plan().is_some() && has_key(round.uid());
+    let is_readable = || is_written && has_pairs();
+    let is_quick = lane == Lane::Small && (round.is_sorted() || round.spec().plain);
     let phase = match round.phase() {
         Phase::Sealed(sealing) => PhaseView::Sealed { sealed_at: sealing.sealed_at, readable: is_readable() },
         Phase::Ready(agreed) => PhaseView::Ready {
@@ -346,10 +377,15 @@ fn round_view(
             sources: sources(state, agreed, member),
             awaits_storage: agreed.stored_at().is_none(),
             needs_encoding: depends_on_pairs(state, round, agreed, member) && is_readable(),
+            quick_encode: (is_quick && !agreed.held_by.contains(&member) && has_pairs()).then_some(if is_written {
+                QuickEncode::Now
+            } else {
+                QuickEncode::Soon
+            }),
         },
         Phase::Open | Phase::Failed { .. } | Phase::Ended { .. } => return None,
     };
-    let (reported, lane) = (round.record.reports.get(&member).copied(), Lane::of(round, memory));
+    let reported = round.record.reports.get(&member).copied();
     let needed_bytes = if round.is_shredded() { state.charge_of(round) } else { round.encoding_memory_bytes() };
     let is_oversized = needed_bytes > memory.budget_bytes;
     Some(RoundView {

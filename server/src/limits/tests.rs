@@ -182,7 +182,8 @@ fn every_stream_of_the_interface_has_a_class_of_its_own() {
         for service in file.service.iter().filter(|service| service.name() != "Raft") {
             for method in &service.method {
                 let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
-                let is_stream = method.client_streaming() || method.server_streaming();
+                // An exchange is a call until its publication is durable, and a watch from then on.
+                let is_stream = (method.client_streaming() || method.server_streaming()) && path != EXCHANGE_METHOD;
                 let class = Class::of(&path);
                 assert_eq!(is_stream, !matches!(class, Class::Call | Class::Administration), "{path} is {class:?}");
                 streams += usize::from(is_stream);

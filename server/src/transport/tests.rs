@@ -32,7 +32,7 @@ use crate::{
 /// Far longer than anything here takes.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
 
-async fn collector(refuses: bool) -> (String, mpsc::UnboundedReceiver<v1::ExchangeRequest>) {
+async fn collector(refuses: bool) -> (String, mpsc::UnboundedReceiver<v1::RaftExchangeRequest>) {
     let (received, batches) = mpsc::unbounded_channel();
     let peer = if refuses { FakePeer::Remover } else { FakePeer::Collector(received) };
     let server = RaftServer::new(peer).max_decoding_message_size(MAX_MESSAGE_BYTES);
@@ -159,7 +159,7 @@ async fn a_node_without_a_member_says_so() {
     let address = serve(RaftService::new().server()).await;
     let (transport, _reports) = transport(&address);
     let report = Command::ReportHeld { uid: crate::ids::RoundUid([1; 16]), member: MemberId(1) };
-    let status = transport.submit_report(MemberId(2), &report).await.expect_err("nothing listens");
+    let status = transport.submit_reports(MemberId(2), &[report]).await.expect_err("nothing listens");
     assert_eq!(status.get_details_error_info().map(|info| info.reason), Some("UNINITIALISED".to_owned()));
 }
 

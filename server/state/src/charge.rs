@@ -3,6 +3,7 @@
 //! The charge is public. So until a round is sealed, it follows only the doublings of the content, and neither its exact size nor
 //! the longest value, which would show what each worker has published. Applying an entry never depends on it.
 
+use silhouette_okvs::sorted;
 use silhouette_pir::Plan;
 
 use super::{
@@ -32,12 +33,16 @@ impl ChargedSize {
             return plain_bytes(self.0);
         }
         // The spec was planned at its largest when the round was started.
-        spec.plan_for(self.0, spec.values.max_bytes()).map_or(0, |plan| file_bytes(&plan))
+        spec.plan_for(self.0, spec.values.max_bytes()).map_or(0, |plan| file_bytes(spec, &plan))
     }
 }
 
-fn file_bytes(plan: &Plan) -> u64 {
-    plan.encoding_bytes().saturating_add(plan.hint_bytes())
+fn file_bytes(spec: &RoundSpec, plan: &Plan) -> u64 {
+    if spec.sorts(plan) {
+        sorted::file_bytes(plan.shape())
+    } else {
+        plan.encoding_bytes().saturating_add(plan.hint_bytes())
+    }
 }
 
 impl Round {
@@ -49,7 +54,7 @@ impl Round {
             return;
         }
         let files = self.parameters().and_then(|parameters| {
-            parameters.plain_bytes.or_else(|| parameters.plan(spec).ok().as_ref().map(file_bytes))
+            parameters.plain_bytes.or_else(|| parameters.plan(spec).ok().map(|plan| file_bytes(spec, &plan)))
         });
         self.charge = files.unwrap_or(0).saturating_add(self.manifest_bytes());
     }

@@ -10,8 +10,9 @@ use lru::LruCache;
 use parking_lot::Mutex;
 use silhouette_okvs::{RowLayout, ValueLayout, public_capacity};
 use silhouette_pir::{HintSize, Plan};
+use silhouette_proto::SMALL_TABLE_BYTES;
 
-use super::{EncodingPlanError, Limits, RoundSpec};
+use super::{Downloads, EncodingPlanError, Limits, RoundSpec};
 
 /// Up to this capacity, a table keeps the default rows and the full hint. Among so few pairs, fitted rows could give a value away,
 /// and a small hint can take five times the memory.
@@ -67,6 +68,17 @@ impl RoundSpec {
     /// The hint of a table for which the nodes may have chosen a small one.
     pub(super) const fn hint_with(&self, is_small_chosen: bool) -> HintSize {
         if self.small_hint || is_small_chosen { HintSize::Small } else { HintSize::Full }
+    }
+
+    /// Whether a round with this plan is stored as a [sorted table](silhouette_okvs::sorted), and solved only when it is first queried.
+    ///
+    /// That pays where readers download the table, and not for lists, which are queried. Members of 0.10 cannot read such a table, so the
+    /// round must have been started after the raise to version 9.
+    pub fn sorts(&self, plan: &Plan) -> bool {
+        let is_for_list = self.hashed || self.is_of_publisher();
+        let is_downloaded = !is_for_list && self.downloads == Downloads::Allowed && plan.hint_size() == HintSize::Full;
+        let has_tags = plan.shape().rows().tag_bytes() > 0;
+        self.ceiling.is_some() && !self.plain && is_downloaded && has_tags && plan.encoding_bytes() <= SMALL_TABLE_BYTES
     }
 
     /// The plan for this many pairs, of which it shows only the public capacity.

@@ -56,7 +56,7 @@ pub use limits::Limits;
 pub use limits::{MAX_CHUNK_BYTES, MAX_MS};
 use lookup::Lookup;
 pub use member::{Configuration, MemberRecord, MemberState, RaftConfiguration};
-pub use memory::{RECORD_BYTES, loading_bytes, served_bytes};
+pub use memory::{RECORD_BYTES, loading_bytes, served_bytes, solving_bytes};
 use migration::FIRST_VERSION;
 pub use outcome::MemorySize;
 pub use outcome::{ApplyResult, Effect, FieldViolation, Rejection, Reply, UserKey};

@@ -5,7 +5,7 @@
 
 use std::{fmt, num::NonZeroUsize};
 
-use silhouette_okvs::Shape;
+use silhouette_okvs::{Shape, sorted};
 use silhouette_pir::Plan;
 use silhouette_proto::{CHUNK_OVERHEAD_BYTES, PAIR_OVERHEAD_BYTES, PLAIN_SALT_BYTES};
 
@@ -63,6 +63,9 @@ pub(super) fn memory_for(content: Content, spec: &RoundSpec, limits: &Limits) ->
     let (pairs, threads) = (content.bytes, limits.encoding_threads);
     let peak = if spec.plain {
         plain_bytes(pairs).saturating_add(pairs)
+    } else if spec.sorts(&plan) {
+        // Solving takes more than sorting.
+        solving_bytes(&plan).saturating_add(pairs)
     } else {
         let left_of_pairs = if spec.hashed { pairs.min(FREED_PAIRS_BYTES) } else { pairs };
         let while_encoding = encoding_memory_bytes(plan.shape(), threads).saturating_add(pairs);
@@ -135,6 +138,16 @@ pub fn loading_bytes(plan: &Plan, threads: u32) -> u64 {
     served_bytes(plan).saturating_add(hint_working_bytes(plan, threads))
 }
 
+/// Memory that a sorted table takes while it is solved and checked, on one thread: its file, an index of its equations, and whatever
+/// loading a table takes. A trial query needs the hint again, in whole words.
+pub fn solving_bytes(plan: &Plan) -> u64 {
+    const INDEX_BYTES: u64 = 40;
+    let shape = plan.shape();
+    let index = u64::from(shape.shards()) * u64::from(shape.shard_capacity()) * INDEX_BYTES;
+    let working = (index + encoding_memory_bytes(shape, 1)).max(2 * plan.hint_bytes());
+    sorted::file_bytes(shape) + loading_bytes(plan, 1) + working
+}
+
 /// The bytes of memory that a member needs for a sealed round.
 #[derive(Clone, Copy, Default)]
 pub(super) struct MemoryNeeds {
@@ -142,6 +155,7 @@ pub(super) struct MemoryNeeds {
     encoding: u64,
     pub(super) loading: u64,
     loaded: u64,
+    is_sorted: bool,
 }
 
 impl fmt::Debug for MemoryNeeds {
@@ -161,18 +175,26 @@ impl Round {
         self.memory.encoding.max(self.memory.loading).checked_next_power_of_two().unwrap_or(u64::MAX)
     }
 
+    /// Whether it is sealed, and its table is [sorted](RoundSpec::sorts).
+    pub const fn is_sorted(&self) -> bool {
+        self.memory.is_sorted
+    }
+
     pub(super) fn update_memory_needs(&mut self, founding: &Limits) {
         let Some(parameters) = self.parameters() else { return };
         let (spec, limits) = (self.spec(), self.record.limits.as_deref().unwrap_or(founding));
         let content =
             Content { pairs: self.pairs(), bytes: self.totals.charged_bytes, longest_value: self.longest_value() };
         let encoding = if self.is_shredded() { 0 } else { memory_for(content, spec, limits).unwrap_or(u64::MAX) };
-        let (loading, loaded) = match (parameters.plain_bytes, parameters.plan(spec)) {
+        let plan = parameters.plan(spec);
+        let is_sorted = plan.as_ref().is_ok_and(|plan| spec.sorts(plan));
+        let (loading, loaded) = match (parameters.plain_bytes, plan) {
             (Some(bytes), _) => (bytes, bytes),
+            (None, Ok(plan)) if is_sorted => (solving_bytes(&plan), served_bytes(&plan)),
             (None, Ok(plan)) => (loading_bytes(&plan, limits.encoding_threads), served_bytes(&plan)),
             (None, Err(_)) => (u64::MAX, u64::MAX),
         };
-        self.memory = MemoryNeeds { encoding, loading, loaded };
+        self.memory = MemoryNeeds { encoding, loading, loaded, is_sorted };
     }
 
     /// Memory that it takes while it is Ready and loaded.

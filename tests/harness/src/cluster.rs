@@ -209,12 +209,11 @@ impl Cluster {
                 let ready: Vec<_> = rounds.iter().filter(|round| round.phase() == v1::Phase::Ready).collect();
                 let held = wire.status().await?.rounds_held as usize;
                 ensure!(held == ready.len(), "it holds {held} of {}", ready.len());
-                // A node serves a new round before it has stored it. Files are named by digests; a plain round has no hint.
-                let is_plain = |round: &v1::Round| round.spec.as_ref().is_some_and(|spec| spec.plain);
-                let expected: usize = ready.iter().map(|round| if is_plain(round) { 1 } else { 2 }).sum();
-                let files = std::fs::read_dir(node.data().join("encodings"))?.flatten();
-                let stored = files.filter(|file| file.path().extension().is_none()).count();
-                ensure!(stored >= expected, "it has stored {stored} of {expected} files");
+                // A node serves a new round before it has stored it. It writes any hint first.
+                for round in ready {
+                    let name = format!("{:x}", round.encoding_digest);
+                    ensure!(node.data().join("encodings").join(name).exists(), "it has not stored {}", round.round_id);
+                }
                 Ok(())
             })
             .await?;

@@ -107,7 +107,7 @@ pub async fn published_by(client: &Client, id: &str, spec: &RoundSpec, seed: u64
     let uid = client.start_round(id, spec).await?.uid;
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(seed), 40);
     client.publish(uid, "w0", pairs.clone()).await?;
-    client.wait(uid).await?;
+    client.wait(uid).without_download().await?;
     Ok((uid, pairs))
 }
 

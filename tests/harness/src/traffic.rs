@@ -119,7 +119,12 @@ async fn publish(name: String, clients: Vec<Client>, rounds: Rounds, stop: Arc<A
         });
         let took = try_join_all(published).await.with_context(|| format!("cannot publish to {uid}"))?;
         slowest = slowest.max(took.into_iter().max().unwrap_or_default());
-        client.wait(uid).timeout(TIME_LIMIT).await.with_context(|| format!("{uid} does not become ready"))?;
+        client
+            .wait(uid)
+            .without_download()
+            .timeout(TIME_LIMIT)
+            .await
+            .with_context(|| format!("{uid} does not become ready"))?;
         look_up(client, uid, &pairs, &mut random).await?;
         rounds.lock().push((uid, pairs));
         number += 1;

@@ -48,7 +48,7 @@ impl Load {
             let spec = RoundSpec::for_workers(1).values_of(5);
             let uid = client.start_round(format!("under-load-{number}"), &spec).await.context("starting a round")?.uid;
             client.publish(uid, "w0", [("key", "value")]).await.context("publishing")?;
-            client.wait(uid).await.context("waiting")?;
+            client.wait(uid).without_download().await.context("waiting")?;
             client.delete_round(uid).await.context("deleting")?;
             Ok(4)
         });

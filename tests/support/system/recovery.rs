@@ -40,7 +40,7 @@ impl Contents {
     pub async fn check(&self, cluster: &Cluster) -> Result<()> {
         let (client, (uid, pairs)) = (cluster.client_builder().timeout(TIME_LIMIT).build()?, &self.half_published);
         client.publish(*uid, "w1", pairs[10..].to_vec()).await?;
-        client.wait(*uid).await?;
+        client.wait(*uid).without_download().await?;
         cluster.settled().await?;
         for index in 0..cluster.nodes().len() {
             self.check_at(&cluster.client_of(index)?).await?;

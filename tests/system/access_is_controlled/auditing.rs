@@ -87,6 +87,33 @@ async fn changes_and_refusals_are_recorded_at_any_log_level_and_lookups_are_not(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_exchange_needs_a_workers_rights_and_has_the_lines_of_the_separate_calls() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(3, Configuration::short_times()).await?;
+    let follower = cluster.endpoints().remove(cluster.follower().await?);
+    let client = async |name, arguments: &[&str]| {
+        let token = certificates.token(&cluster.control(), name, arguments).await?;
+        anyhow::Ok(certificates.client(vec![follower.clone()]).discover_members(false).token_file(token).build()?)
+    };
+    let (worker, spec) = (client("worker", &["--worker=w0", "--rounds=ours-*"]).await?, RoundSpec::for_workers(2));
+    let (published, _waiting) = worker.exchange("ours-1", &spec, "w0", [("secret-key", "1")]).publish().await?;
+    // The round still lacks a worker.
+    for action in ["StartRound", "PublishBatch"] {
+        let line = line(&cluster, action, "OK").await?;
+        ensure!(line["caller"] == "token:worker/w0" && line["round"] == "ours-1", "{line}");
+    }
+
+    let reader = client("reader", &["--role=reader"]).await?;
+    for (client, id, name) in [(&worker, "ours-1", "w1"), (&worker, "theirs", "w0"), (&reader, "ours-1", "w1")] {
+        let refused = client.exchange(id, &spec, name, [("other", "1")]).await.err().context("it may publish")?;
+        ensure!(refused.reason() == "FORBIDDEN", "{refused}");
+    }
+    ensure!(worker.get_round(published.round).await?.workers_published == 1);
+    ensure!(!serde_json::to_string(&lines(&cluster)?)?.contains("secret-"));
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_refusals_is_counted_and_hides_no_change() -> Result<()> {
     const REFUSALS: u32 = 200;
     let configuration = Configuration::short_times().number("log.audit_refusals_per_second", 2);

@@ -15,7 +15,7 @@ use silhouette_proto::{
     v1::{self, get_shape_request::Round},
 };
 
-use super::anonymous;
+use super::{anonymous, token, with_token};
 
 /// A node at which anyone may query `open` and `queried`. Its public downloads are `open`, and `private`, which has no grant.
 async fn with_public_downloads() -> Result<(Cluster, Certificates)> {
@@ -100,6 +100,24 @@ async fn a_download_that_waits_does_not_tell_the_public_about_the_round() -> Res
         let mut parts = wire.retrieval.download_encoding(request).await?.into_inner();
         let first = parts.message().await?.context("there is no part")?;
         ensure!(first.shape.is_some() && first.round.is_some() == may_know, "{:?}", first.round);
+    }
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_brings_a_table_only_to_those_who_may_download_it() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::short_times()).await?;
+    let (client, spec) = (cluster.client()?, RoundSpec::for_workers(1));
+    let small = client.exchange("small", &spec, "w0", [("a", "1")]).await?.uid;
+    let forbidden = client.exchange("forbidden", &spec.forbid_downloads(), "w0", [("a", "1")]).await?.uid;
+    for (uid, role, gets_table) in
+        [(small, "reader", true), (small, "coordinator", false), (forbidden, "reader", false)]
+    {
+        let request = v1::WatchRoundRequest { round_uid: uid.to_string(), with_table: true, ..Default::default() };
+        let request = with_token(request, &token(&cluster, &certificates, &["--role", role]).await?)?;
+        let mut changes = anonymous(&cluster, &certificates, 0)?.rounds.watch_round(request).await?.into_inner();
+        ensure!(changes.message().await?.context("there is no event")?.table.is_some() == gets_table, "{role}");
     }
     cluster.passed();
     Ok(())

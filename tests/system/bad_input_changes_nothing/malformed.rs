@@ -21,10 +21,11 @@ use tonic::Code;
 use super::{RoundSummary, assert_refusal, unchanged};
 
 /// Every method whose request is one message; a stream's first message is one too.
-const METHODS: [&str; 27] = [
+const METHODS: [&str; 28] = [
     "/silhouette.v1.Rounds/StartRound",
     "/silhouette.v1.Rounds/PublishBatch",
     "/silhouette.v1.Rounds/PublishValues",
+    "/silhouette.v1.Rounds/Exchange",
     "/silhouette.v1.Rounds/SealRound",
     "/silhouette.v1.Rounds/AttachManifest",
     "/silhouette.v1.Rounds/DeleteRound",

@@ -7,12 +7,12 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_client::{Mode, RoundUid};
+use silhouette_client::{Mode, RoundSpec, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
     node::Node,
-    rounds::{check_answers, live_members},
+    rounds::{Pairs, check_answers, live_members},
     waiting::eventually,
     wire::refused,
 };
@@ -24,26 +24,46 @@ use silhouette_tests::system::{
 };
 
 use super::shredded_round;
+use crate::late_members_get_the_encoding::shredded_round_of;
 
 /// Makes nodes check the digests of their encodings ten times per second.
 fn frequent_rehashing() -> Configuration {
     Configuration::short_times().time("encoding.rehash_interval", Duration::from_millis(100))
 }
 
-/// Files of a round's encoding and hint.
-async fn files_of(node: &Node, uid: RoundUid) -> Result<[PathBuf; 2]> {
-    let round = Some(v1::get_shape_request::Round::RoundUid(uid.to_string()));
-    let shape = node
-        .wire()?
-        .retrieval
-        .clone()
-        .get_shape(v1::GetShapeRequest { round, ..Default::default() })
-        .await?
-        .into_inner()
-        .shape;
-    let shape = shape.context("a round has a shape")?;
-    let file = |digest: &[u8]| node.data().join("encodings").join(hex::encode(digest));
-    Ok([file(&shape.encoding_digest), file(&shape.hint_digest)])
+/// A kind of file. A small round has only the first, and any other round has the last two.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum File {
+    Sorted,
+    Table,
+    Hint,
+}
+
+impl File {
+    /// A round that has such a file on every member, and whose pairs are destroyed.
+    async fn round(self, cluster: &Cluster, seed: u64) -> Result<(RoundUid, Pairs)> {
+        let spec = RoundSpec::for_workers(1).max_pairs(if self == Self::Sorted { 1_000 } else { 4_000 });
+        let round = shredded_round_of(&spec, cluster, &cluster.client()?, "kept", seed).await?;
+        cluster.settled().await?;
+        Ok(round)
+    }
+
+    async fn path(self, node: &Node, uid: RoundUid) -> Result<PathBuf> {
+        let mut wire = node.wire()?;
+        let digest = if self == Self::Hint {
+            let round = Some(v1::get_shape_request::Round::RoundUid(uid.to_string()));
+            let response = wire.retrieval.get_shape(v1::GetShapeRequest { round, ..Default::default() }).await?;
+            response.into_inner().shape.context("a round has a shape")?.hint_digest
+        } else {
+            wire.round(&uid.to_string()).await?.encoding_digest
+        };
+        Ok(node.data().join("encodings").join(hex::encode(digest)))
+    }
+
+    /// Its label in the metric of damages.
+    fn part(self) -> &'static str {
+        if self == Self::Hint { "hint_file" } else { "encoding_file" }
+    }
 }
 
 /// Waits until a damaged file is as it was before, and the damaged one is kept.
@@ -69,15 +89,15 @@ async fn has_repaired(node: &Node, part: &str, times: f64) -> Result<()> {
     .await
 }
 
-/// Damages a file of these nodes while they are down: the encoding's, or the hint's.
-async fn damaged_while_down(damaged: &[usize], hint: bool) -> Result<()> {
+/// Damages a file of these nodes while they are down.
+async fn damaged_while_down(damaged: &[usize], kind: File) -> Result<()> {
     let mut cluster = Cluster::of_three().await?;
     let client = cluster.client()?;
-    let (uid, pairs) = shredded_round(&cluster, &client, "kept", 1).await?;
+    let (uid, pairs) = kind.round(&cluster, 1).await?;
     let checkers = Checkers::begin(&cluster, uid, &pairs)?;
     let mut files = Vec::new();
     for &index in damaged {
-        files.push(files_of(cluster.node(index), uid).await?[usize::from(hint)].clone());
+        files.push(kind.path(cluster.node(index), uid).await?);
     }
     let mut before = Vec::new();
     for (&index, file) in damaged.iter().zip(files) {
@@ -90,7 +110,7 @@ async fn damaged_while_down(damaged: &[usize], hint: bool) -> Result<()> {
     cluster.settled().await?;
     for (&index, (file, before)) in damaged.iter().zip(&before) {
         is_repaired(file, before).await?;
-        has_repaired(cluster.node(index), if hint { "hint_file" } else { "encoding_file" }, 1.0).await?;
+        has_repaired(cluster.node(index), kind.part(), 1.0).await?;
     }
     for index in 0..3 {
         for mode in [Mode::Pir, Mode::Download] {
@@ -113,17 +133,18 @@ async fn damaged_while_down(damaged: &[usize], hint: bool) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_encoding_file_of_one_member_is_fetched_again() -> Result<()> {
-    damaged_while_down(&[1], false).await
+    damaged_while_down(&[1], File::Table).await?;
+    damaged_while_down(&[1], File::Sorted).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn damaged_encoding_files_of_two_of_three_members_are_fetched_from_the_third() -> Result<()> {
-    damaged_while_down(&[0, 2], false).await
+    damaged_while_down(&[0, 2], File::Sorted).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_hint_is_computed_again() -> Result<()> {
-    damaged_while_down(&[1], true).await
+    damaged_while_down(&[1], File::Hint).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -134,7 +155,7 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
     let checkers = Checkers::begin(&cluster, uid, &pairs)?;
     let mut files = Vec::new();
     for node in cluster.nodes() {
-        files.push(files_of(node, uid).await?[0].clone());
+        files.push(File::Sorted.path(node, uid).await?);
     }
     for (index, file) in files.iter().enumerate() {
         cluster.node_mut(index).stop().await?;
@@ -177,24 +198,26 @@ async fn a_round_whose_encoding_is_damaged_everywhere_is_refused() -> Result<()>
 
 #[tokio::test(flavor = "multi_thread")]
 async fn files_that_are_damaged_while_a_node_runs_are_written_again_and_it_keeps_serving() -> Result<()> {
-    let cluster = Cluster::of(3, frequent_rehashing()).await?;
-    let client = cluster.client()?;
-    let (uid, pairs) = shredded_round(&cluster, &client, "kept", 3).await?;
-    let checkers = Checkers::begin(&cluster, uid, &pairs)?;
-    let node = cluster.node(1);
-    let files = files_of(node, uid).await?;
-    for (file, part) in files.iter().zip(["encoding_file", "hint_file"]) {
-        let before = flip_byte(file)?;
-        is_repaired(file, &before).await?;
-        has_repaired(node, part, 1.0).await?;
-        check_answers(&cluster.client_of(1)?, uid, &pairs, Mode::Pir).await?;
+    for kinds in [&[File::Table, File::Hint][..], &[File::Sorted]] {
+        let cluster = Cluster::of(3, frequent_rehashing()).await?;
+        let (uid, pairs) = kinds[0].round(&cluster, 3).await?;
+        let checkers = Checkers::begin(&cluster, uid, &pairs)?;
+        let node = cluster.node(1);
+        for kind in kinds {
+            let file = kind.path(node, uid).await?;
+            let before = flip_byte(&file)?;
+            is_repaired(&file, &before).await?;
+            has_repaired(node, kind.part(), 1.0).await?;
+            check_answers(&cluster.client_of(1)?, uid, &pairs, Mode::Pir).await?;
+        }
+        let file = kinds[0].path(node, uid).await?;
+        fs::remove_file(&file)?;
+        has_repaired(node, "encoding_file", 2.0).await?;
+        ensure!(file.exists(), "a file that is gone is written again");
+        ensure!(node.metric("silhouette_encoding_rehashes_total").await? > 0.0, "rehashes are counted");
+        ensure!(checkers.end().await? > 0, "no lookup was answered");
+        cluster.passed();
     }
-    fs::remove_file(&files[0])?;
-    has_repaired(node, "encoding_file", 2.0).await?;
-    ensure!(files[0].exists(), "a file that is gone is written again");
-    ensure!(node.metric("silhouette_encoding_rehashes_total").await? > 0.0, "rehashes are counted");
-    ensure!(checkers.end().await? > 0, "no lookup was answered");
-    cluster.passed();
     Ok(())
 }
 
@@ -206,7 +229,7 @@ async fn damaged_while_cold(configuration: Configuration, is_queried: bool) -> R
     let mut damaged = Vec::new();
     for (uid, _) in &tables {
         node.wire()?.destroyed_by(&uid.to_string(), &live_members(&cluster).await?).await?;
-        let [encoding, _] = files_of(node, *uid).await?;
+        let encoding = File::Table.path(node, *uid).await?;
         damaged.push((flip_byte(&encoding)?, encoding));
     }
     if is_queried {

@@ -54,12 +54,12 @@ fn a_ready_round_survives_a_power_cut_before_any_later_sync_and_then_the_loss_of
         let mut cuts_when_ready = 0;
         for (turn, syncs) in (0..).step_by(if is_soak() { 1 } else { 7 }).enumerate() {
             let pairs = random_pairs(&mut fastrand::Rng::with_seed(syncs), 20);
-            let uid = client.start_round(format!("round-{syncs}"), &RoundSpec::for_workers(1).max_pairs(20)).await?.uid;
+            let (id, spec) = (format!("round-{syncs}"), RoundSpec::for_workers(1).max_pairs(20));
+            let uid = client.start_round(&id, &spec).await?.uid;
             let (wire, members, mut is_ready) = (cluster.node(0).wire()?, live_members(&cluster).await?, false);
             countdown.allow(syncs)?;
             let life = async {
-                client.publish(uid, "w0", pairs.clone()).await?;
-                client.wait(uid).await?;
+                client.exchange(id, &spec, "w0", pairs.clone()).await?;
                 is_ready = true;
                 wire.destroyed_by(&uid.to_string(), &members).await
             };
@@ -226,11 +226,11 @@ async fn sweep(size: usize, step: usize) -> Result<()> {
 /// never become Ready if one were lost. `nodes` has a client and the data directory of each node.
 async fn live_through_a_round(client: &Client, nodes: &[(Client, PathBuf)], number: u64) -> Result<()> {
     let pairs = random_pairs(&mut fastrand::Rng::with_seed(number), 20);
-    let uid = client.start_round(format!("round-{number}"), &RoundSpec::for_workers(2).max_pairs(20)).await?.uid;
-    for (worker, part) in pairs.chunks(10).enumerate() {
-        client.publish(uid, format!("w{worker}"), part.to_vec()).await?;
-    }
-    client.wait(uid).timeout(TIME_LIMIT).await?;
+    let (id, spec) = (format!("round-{number}"), RoundSpec::for_workers(2).max_pairs(20));
+    let uid = client.start_round(&id, &spec).await?.uid;
+    client.publish(uid, "w0", pairs[..10].to_vec()).await?;
+    client.exchange(id, &spec, "w1", pairs[10..].to_vec()).timeout(TIME_LIMIT).await?;
+    check_answers(client, uid, &pairs, Mode::Download).await?;
     for (_, data) in nodes {
         eventually("the key of the pairs is destroyed", async || {
             ensure!(!has_key(data, uid)?, "{} has it", data.display());

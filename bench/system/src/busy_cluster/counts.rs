@@ -33,7 +33,7 @@ const COUNTS: [Count; 3] = [
         name: "calls, including those between nodes",
         metric: "grpc_server_handled_total",
         counted_by: 1.0,
-        most: 55.0,
+        most: 16.0,
         is_one_per_worker_with_etcd: true,
     },
     Count {
@@ -47,17 +47,17 @@ const COUNTS: [Count; 3] = [
         name: "Raft messages",
         metric: "silhouette_raft_messages_sent_total",
         counted_by: 1.0,
-        most: 100.0,
+        most: 30.0,
         is_one_per_worker_with_etcd: false,
     },
 ];
-const MOST_SYNCS: f64 = 36.0;
-const MOST_KILOBYTES: f64 = 1_100.0;
+const MOST_SYNCS: f64 = 18.0;
+const MOST_KILOBYTES: f64 = 550.0;
 
 pub(super) async fn measure(report: &mut Report, etcd: &Etcd) -> Result<()> {
     let mut cluster = cluster(NODES).await?;
     let before = read_counts(&cluster).await?;
-    our_turn(&mut cluster, "counted", Workload::WithoutFlags).await?;
+    our_turn(&mut cluster, "counted", Workload::Exchange).await?;
     for ((count, after), before) in COUNTS.iter().zip(read_counts(&cluster).await?).zip(before) {
         let row = Row::new(DETAILS, name_of(count.name), "", (after - before) / ROUNDS_PER_TURN as f64);
         let row = if count.is_one_per_worker_with_etcd { row.beside("etcd", WORKERS as f64) } else { row };
@@ -66,7 +66,7 @@ pub(super) async fn measure(report: &mut Report, etcd: &Etcd) -> Result<()> {
 
     let [syncs, bytes] = ["syncs of all nodes", "bytes that a node writes"].map(name_of);
     if may_trace() {
-        let turn = async |cluster: &mut Cluster| our_turn(cluster, "written", Workload::WithoutFlags).await;
+        let turn = async |cluster: &mut Cluster| our_turn(cluster, "written", Workload::Exchange).await;
         let ours = kilobytes_per_round(&process_ids(&mut cluster)?, turn(&mut cluster)).await?;
         let theirs = kilobytes_per_round(&etcd.process_ids(), etcd_workers::turn(etcd, "written")).await?;
         report.add(Row::new(DETAILS, syncs, "", syncs_per_round().await?).guard(Bound::AtMost(MOST_SYNCS)))?;
@@ -107,7 +107,7 @@ async fn kilobytes_per_round<T>(processes: &[u32], turn: impl Future<Output = Re
 async fn syncs_per_round() -> Result<f64> {
     let mut traced = TracedCluster::start(None).await?;
     let [before, _] = traced.syncs_and_threads()?;
-    our_turn(&mut traced.cluster, "traced", Workload::WithoutFlags).await?;
+    our_turn(&mut traced.cluster, "traced", Workload::Exchange).await?;
     let [after, _] = traced.syncs_and_threads()?;
     traced.cluster.passed();
     Ok((after - before) as f64 / ROUNDS_PER_TURN as f64)

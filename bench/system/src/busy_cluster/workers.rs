@@ -12,13 +12,15 @@ use crate::rounds::{VALUE_BYTES, parts};
 /// A kind of round, and how its workers read it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Workload {
-    /// The round states only its workers, and the client chooses between queries and a download.
+    /// The round states only its workers, which call `exchange` and `get_many`.
+    Exchange,
+    /// The same with separate calls to publish and to wait.
     WithoutFlags,
-    /// The round also states that its values are numbers.
+    /// Like `Exchange`, in a round that also states that its values are numbers.
     Numbers,
     /// The round has a bound and values of a fixed length, as do the next three. The client downloads a round this small.
     Bounded,
-    /// A plain round is downloaded in the call that waits for it, much as with etcd.
+    /// A plain round, through `exchange`.
     Plain,
     /// The workers insist on private queries.
     Queries,
@@ -31,7 +33,7 @@ impl Workload {
     fn spec(self) -> RoundSpec {
         let spec = RoundSpec::for_workers(WORKERS as u32);
         match self {
-            Self::WithoutFlags => spec,
+            Self::Exchange | Self::WithoutFlags => spec,
             Self::Numbers => spec.value_type(ValueType::U64),
             Self::Bounded | Self::Queries | Self::Unread => spec.max_pairs(PAIRS).values_of(VALUE_BYTES),
             Self::Plain => spec.max_pairs(PAIRS).values_of(VALUE_BYTES).plain(),
@@ -47,8 +49,12 @@ pub(super) struct Workers {
 }
 
 impl Workers {
+    pub(super) const fn new(clients: Vec<Client>, workload: Workload) -> Self {
+        Self { clients, workload }
+    }
+
     pub(super) fn of(cluster: &Cluster, workload: Workload) -> Result<Self> {
-        Ok(Self { clients: (0..WORKERS).map(|_| cluster.client()).collect::<Result<_>>()?, workload })
+        Ok(Self::new((0..WORKERS).map(|_| cluster.client()).collect::<Result<_>>()?, workload))
     }
 
     /// Runs a round that each of its workers starts. Fails as soon as one of them does.
@@ -63,11 +69,18 @@ impl Workers {
 }
 
 async fn work(client: Client, id: String, worker: usize, part: Pairs, workload: Workload) -> Result<RoundUid> {
-    let uid = client.start_and_publish(id, &workload.spec(), format!("w{worker}"), part).await?.round;
-    let wait = client.wait(uid);
-    if workload == Workload::Plain { wait.and_download() } else { wait }.await?;
+    let (spec, name) = (workload.spec(), format!("w{worker}"));
+    let uid = match workload {
+        Workload::Exchange | Workload::Numbers | Workload::Plain => client.exchange(id, &spec, name, part).await?.uid,
+        Workload::WithoutFlags | Workload::Bounded => {
+            client.wait(client.start_and_publish(id, &spec, name, part).await?.round).await?.uid
+        }
+        Workload::Queries | Workload::Unread | Workload::DefaultValues => {
+            client.wait(client.start_and_publish(id, &spec, name, part).await?.round).without_download().await?.uid
+        }
+    };
     match workload {
-        Workload::WithoutFlags | Workload::Numbers | Workload::Bounded | Workload::Plain => {
+        Workload::Exchange | Workload::WithoutFlags | Workload::Numbers | Workload::Bounded | Workload::Plain => {
             look_up(&client, uid, worker, Mode::default()).await?;
         }
         Workload::Queries => look_up(&client, uid, worker, Mode::Pir).await?,

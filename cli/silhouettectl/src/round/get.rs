@@ -3,7 +3,7 @@
 mod entries;
 
 use clap::Args;
-use silhouette_client::{Mode, ValueLength, lists::Columns};
+use silhouette_client::{Client, Mode, RoundName, ValueLength, lists::Columns};
 
 pub(crate) use self::entries::{Entries, Found, compare};
 use crate::{
@@ -66,7 +66,7 @@ pub(crate) struct Reading {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum ReadMode {
-    /// A download if it takes at most 1.5 times the bytes of queries, or for a list, fewer bytes
+    /// A download if the round is small, or if that takes at most 1.5 times the bytes of queries; for a list, fewer bytes
     Auto,
     /// Private queries
     Pir,
@@ -87,16 +87,45 @@ impl From<ReadMode> for Mode {
 impl Get {
     /// Looks up the keys in the round. A key that was not published is a valid result, not an error.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let reading = &self.reading;
-        let file = reading.file(self.column.as_ref(), true);
-        let content = reading.read_file(session, file).await?;
-        let keys_in = |kind| file.map_or_else(|| Ok(KeysToFind::default()), |file| file.keys(&content, kind));
+        let content = self.read_keys(session).await?;
+        self.look_up(session, &session.reader()?, self.id.as_str().into(), content).await
+    }
+
+    /// A lookup of these keys, and of those in a file, with the defaults of all other flags.
+    pub(super) fn with_defaults(id: String, keys: Vec<String>, from: Option<Source>) -> Self {
+        let (layout, mode) = (Layout::default(), ReadMode::Auto);
+        Self {
+            id,
+            reading: Reading { keys, from, layout, value_type: None, lookups: None, mode, expect: None },
+            column: None,
+        }
+    }
+
+    /// Returns the content of the file with keys, and reports the mistakes that show without the round.
+    pub(super) async fn read_keys(&self, session: &Session) -> Result<Vec<u8>, Failure> {
+        let content = self.reading.read_file(session, self.reading.file(self.column.as_ref(), true)).await?;
         if content.len() <= EARLY_CHECK_BYTES {
             // Only a round of JSON documents takes every dictionary.
-            keys_in(reading.value_type.unwrap_or(ValueType::Json))?;
+            self.keys_in(&content, self.reading.value_type.unwrap_or(ValueType::Json))?;
         }
-        let client = session.reader()?;
-        let shape = client.shape(self.id.as_str()).await?;
+        Ok(content)
+    }
+
+    fn keys_in(&self, content: &[u8], kind: ValueType) -> Result<KeysToFind, Failure> {
+        let file = self.reading.file(self.column.as_ref(), true);
+        Ok(file.map_or_else(|| Ok(KeysToFind::default()), |file| file.keys(content, kind))?)
+    }
+
+    /// Looks up the keys on the command line and in this content of their file, and shows the values.
+    pub(super) async fn look_up(
+        &self,
+        session: &Session,
+        client: &Client,
+        round: RoundName,
+        content: Vec<u8>,
+    ) -> Result<Exit, Failure> {
+        let reading = &self.reading;
+        let shape = client.shape_for_lookups(round, reading.mode.into()).await?;
         let value_type = choose_type(reading.value_type, shape.value_type())?;
         let rows = choose_rows(reading.value_type, shape.row_type());
         let expected = match rows.zip(reading.expect.as_ref()) {
@@ -105,7 +134,7 @@ impl Get {
             }
             None => reading.expected(value_type)?,
         };
-        let listed = keys_in(type_in_files(value_type, rows))?;
+        let listed = self.keys_in(&content, type_in_files(value_type, rows))?;
         drop(content);
         reading.refuse_empty(&listed)?;
         session.terminal.warn(&listed.warnings);

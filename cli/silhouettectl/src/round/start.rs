@@ -19,7 +19,7 @@ use crate::{
     value_type::{ValueType, type_flag},
 };
 
-/// The command's arguments. All of them are public.
+/// The command's arguments.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -31,6 +31,15 @@ Examples:
 pub(crate) struct Start {
     /// Id of the new round: up to 128 letters, digits, `-`, `_`, `.` and `/`
     id: String,
+    #[command(flatten)]
+    flags: SpecFlags,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+/// The flags that describe a round. All of them are public.
+#[derive(Debug, Args)]
+pub(super) struct SpecFlags {
     /// Workers that must publish before the round seals automatically: a number, or their names
     #[arg(long, value_name = "N|NAME,NAME..")]
     workers: ExpectedWorkers,
@@ -79,8 +88,6 @@ pub(crate) struct Start {
     /// For workers that download everything: much faster, but readers see all keys, and there are no private queries
     #[arg(long, conflicts_with_all = ["small_hint", "expected_lookups"])]
     plain: bool,
-    #[command(flatten)]
-    dry: DryRun,
 }
 
 /// The round that a dry run would start, as a document.
@@ -174,14 +181,7 @@ impl FromStr for ExpectedWorkers {
 impl Start {
     /// Starts the round unless it was already started with the same spec.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let spec = self.spec()?;
-        if has_costly_hint(&spec) {
-            session.terminal.warn(&[format!(
-                "--expected-lookups selects the full hint: above {} pairs, a reader's first lookup transfers several times as \
-                 much as with --small-hint, which assumes circular security",
-                RoundSpec::SMALL_ROUND_PAIRS
-            )]);
-        }
+        let spec = self.flags.spec_with_warning(session)?;
         let client = session.client()?;
         let known = match client.get_round(self.id.as_str()).await {
             Ok(round) => Some(round),
@@ -207,6 +207,21 @@ impl Start {
             return Err(Failure::WouldBeRefused(why));
         }
         session.show_dry_run(name(round), "started", false, RoundDocument::from(round))
+    }
+}
+
+impl SpecFlags {
+    /// The spec, with a warning if its lookups are costly.
+    pub(super) fn spec_with_warning(&self, session: &Session) -> Result<RoundSpec, Failure> {
+        let spec = self.spec()?;
+        if has_costly_hint(&spec) {
+            session.terminal.warn(&[format!(
+                "--expected-lookups selects the full hint: above {} pairs, a reader's first lookup transfers several times as \
+                 much as with --small-hint, which assumes circular security",
+                RoundSpec::SMALL_ROUND_PAIRS
+            )]);
+        }
+        Ok(spec)
     }
 
     fn spec(&self) -> Result<RoundSpec, Failure> {
@@ -264,7 +279,7 @@ mod tests {
     }
 
     fn try_spec(line: &str) -> Result<RoundSpec, Failure> {
-        Line::try_parse_from(["start", "r1"].into_iter().chain(line.split(' '))).expect("parses").start.spec()
+        Line::try_parse_from(["start", "r1"].into_iter().chain(line.split(' '))).expect("parses").start.flags.spec()
     }
 
     #[test]

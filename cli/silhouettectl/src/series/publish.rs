@@ -26,7 +26,7 @@ use crate::{
     failure::{Exit, Failure},
     input::{Body, Capacity, Download, InputError, InputFile, Secrets, Source},
     output::DryRun,
-    round::{hashed_list::HashedListDocument, publish::PairFormat, start::retention, view::SpecDocument},
+    round::{hashed_list::HashedListDocument, start::retention, view::SpecDocument, worker_pairs::PairFormat},
     session::Session,
     terminal::Bar,
     value_type::{ValueType, type_flag},

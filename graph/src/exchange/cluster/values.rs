@@ -117,8 +117,8 @@ impl Run {
         }
         let (spec, packing) = self.spec(graph, round, &values.layout)?;
         let pairs = packing.pack(graph, values.values()).ok_or_else(misfit)?;
-        let uid = match self.client.start_and_publish(self.id(round), &spec, &self.worker, pairs).await {
-            Ok(published) => published.round,
+        let uid = match self.send(self.id(round), &spec, pairs).await {
+            Ok(uid) => uid,
             // The cluster keeps this worker's first publication, and cannot compare it, so the ledger decides.
             Err(error) if error.known_reason() == Some(Reason::PublicationUnchecked) => {
                 let first_digest = self.state.lock().rounds.get(round).map(|first| first.digest);
@@ -132,6 +132,16 @@ impl Run {
         let publication = Publication { uid, packing: Arc::new(packing), digest, is_ready: false };
         self.state.lock().rounds.insert(round.to_owned(), publication);
         Ok(())
+    }
+
+    /// Starts a round and publishes to it. Unless this worker makes queries, the same call goes on to wait for the round.
+    async fn send(&self, id: String, spec: &RoundSpec, pairs: Vec<(String, Vec<u8>)>) -> Result<RoundUid, Error> {
+        if self.queries.is_some() {
+            return Ok(self.client.start_and_publish(id, spec, &self.worker, pairs).await?.round);
+        }
+        let (published, wait) = self.reader().exchange(id, spec, &self.worker, pairs).publish().await?;
+        self.state.lock().latest_wait = Some((published.round, wait));
+        Ok(published.round)
     }
 
     /// Waits until a round can be read. The caller says whether it will download the round.

@@ -22,7 +22,9 @@ impl Run {
         };
         let names = || Arc::clone(&self.state.lock().names);
         let wait = || {
-            let wait = if downloads { self.reader().wait(uid).and_download() } else { self.client.wait(uid) };
+            let begun = self.state.lock().latest_wait.take_if(|(round, _)| *round == uid);
+            let wait = begun.map_or_else(|| self.reader().wait(uid), |(_, wait)| wait);
+            let wait = if downloads { wait } else { wait.without_download() };
             wait.expecting(names()).on_long_wait(&*self.remind)
         };
         if let Some(deadline) = self.deadline {

@@ -7,7 +7,10 @@ use futures::{TryFutureExt as _, future::join_all};
 use silhouette_proto::series_of;
 use tokio::time::timeout;
 
-use super::{HOLD_WAIT, ServableRound, hold_within, servable_round};
+use super::{
+    finding::{FoundRound, HOLD_WAIT, find_held, hold_within},
+    servable::{Form, ServableRound},
+};
 use crate::{
     access::Caller,
     consensus::ReadyRound,
@@ -27,10 +30,12 @@ pub(super) async fn newest_list(
     series: &RoundId,
     old_lists: OldLists,
 ) -> Result<ServedList, ApiError> {
-    match node.mirror() {
-        Some(mirror) => Ok(of_mirror(&mirror, mirror.newest_round(caller, series, old_lists).await?)),
-        None => newest_round(&node.member()?, caller, series, catch_up_timeout(node)).await,
+    if let Some(mirror) = node.mirror() {
+        return Ok(of_mirror(&mirror, mirror.newest_round(caller, series, old_lists).await?));
     }
+    let member = node.member()?;
+    let (round, possibly_old) = newest_round(&member, caller, series, catch_up_timeout(node)).await?;
+    Ok((round.serve(&member, caller, Form::Table).await?, possibly_old))
 }
 
 /// A list that a client has read before, and asks for by name.
@@ -40,11 +45,11 @@ pub(super) async fn named_list(node: &NodeHandle, caller: &Caller, name: &RoundN
     }
     let member = node.member()?;
     let mut is_confirmed = catch_up(&member, catch_up_timeout(node)).await;
-    let mut round = servable_round(&member, caller, name).await?;
+    let mut round = find_held(&member, caller, name).await?;
     if !round.ready.is_list() && !is_confirmed {
         // A refusal is final, so it must not come from a state that is behind.
         member.read_index().await?;
-        (round, is_confirmed) = (servable_round(&member, caller, name).await?, true);
+        (round, is_confirmed) = (find_held(&member, caller, name).await?, true);
     }
     if !round.ready.is_list() {
         return Err(ApiError::RoundNotFound { round: name.clone() });
@@ -53,13 +58,13 @@ pub(super) async fn named_list(node: &NodeHandle, caller: &Caller, name: &RoundN
     let series = series_of(round.ready.id.as_str()).and_then(|(series, _)| series.parse().ok());
     let newest = series.and_then(|series| Some(member.consensus.lists_of_series(&series).first()?.uid));
     let possibly_old = !is_confirmed || newest != Some(round.ready.uid);
-    Ok((round, possibly_old))
+    Ok((round.serve(&member, caller, Form::Table).await?, possibly_old))
 }
 
 /// Returns a list if this node also holds its parts. Otherwise the error names the members that hold the missing one.
-async fn with_parts(member: &Member, caller: &Caller, list: ServableRound) -> Result<ServableRound, ApiError> {
+async fn with_parts(member: &Member, caller: &Caller, list: FoundRound) -> Result<FoundRound, ApiError> {
     for &part in list.ready.parts.iter().filter(|part| member.encodings.get(**part).is_none()) {
-        servable_round(member, caller, &RoundName::Uid(part)).await?;
+        find_held(member, caller, &RoundName::Uid(part)).await?;
     }
     Ok(list)
 }
@@ -89,7 +94,7 @@ async fn newest_round(
     caller: &Caller,
     series: &RoundId,
     catch_up_timeout: Duration,
-) -> Result<ServedList, ApiError> {
+) -> Result<(FoundRound, bool), ApiError> {
     caller.check_series(series)?;
     let mut is_confirmed = catch_up(member, catch_up_timeout).await;
     loop {
@@ -109,15 +114,14 @@ async fn newest_round(
         let is_near = newest.rounds().all(|uid| encodings.is_about_to_hold(uid) || is_held(uid));
         let time_limit = if is_near { catch_up_timeout } else { HOLD_WAIT };
         join_all(newest.rounds().map(|uid| hold_within(member, uid, time_limit))).await;
-        let with_encoding =
-            |ready: ReadyRound| Some(ServableRound { held: encodings.get(ready.uid)?, ready, copy: None });
+        let with_encoding = |ready: ReadyRound| Some(FoundRound { held: encodings.get(ready.uid)?, ready });
         if let Some(round) = rounds.into_iter().filter(|list| list.rounds().all(is_held)).find_map(with_encoding) {
             let possibly_old = !is_confirmed || round.ready.uid != newest.uid;
             return Ok((round, possibly_old));
         }
         // This names the members that hold it, unless it has been deleted meanwhile.
         let name = RoundName::Uid(newest.uid);
-        match servable_round(member, caller, &name).and_then(|list| with_parts(member, caller, list)).await {
+        match find_held(member, caller, &name).and_then(|list| with_parts(member, caller, list)).await {
             Err(ApiError::RoundNotFound { .. } | ApiError::RoundEnded { .. })
                 if member.consensus.state().live_round(newest.uid).is_none() => {}
             answer => return Ok((answer?, !is_confirmed)),

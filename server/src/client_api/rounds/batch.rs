@@ -5,7 +5,7 @@ use futures::future::OptionFuture;
 use prost::Message;
 use silhouette_proto::{
     chunks_digest, content_digest_of_chunks,
-    v1::{self, EncodedChunk, Pair, PublishChunk, encoded_batch},
+    v1::{self, EncodedChunk, Pair, PublishChunk, encoded_batch::Round as BatchRound},
 };
 
 use super::{
@@ -23,7 +23,7 @@ use crate::{
         validate::{self, Commit, Header},
     },
     error::ApiError,
-    ids::{Digest, UploadId},
+    ids::{Digest, UploadId, WorkerName},
     node::Member,
     state::Command,
 };
@@ -44,12 +44,15 @@ pub(super) async fn publish(
     starts: &Starts,
 ) -> Result<v1::PublishBatchResponse, ApiError> {
     let (header, target, chunks) = if let Some(batch) = request.encoded.take() {
-        let (header, target) = begin_encoded(&member, &caller, &request, &batch, starts).await?;
+        let (worker, upload) = validate::encoded_batch(&request, &batch)?;
+        let round = batch.round.ok_or_else(|| ApiError::field("encoded", "set round_uid or start"))?;
+        let (header, target) = begin_in(&member, &caller, &round, (worker, upload), starts).await?;
         (header, target, Vec::from_iter(Some(batch.chunk).filter(|chunk| !chunk.is_empty())))
     } else {
-        let header = Header::of_batch(&request, UploadId(random()?))?;
+        let worker = validate::batch_of_pairs(&request)?;
         check_size(&request.pairs)?;
-        let target = begin(&member, &caller, &header).await?;
+        let round = request.start.map_or_else(|| BatchRound::RoundUid(request.round_uid.clone()), BatchRound::Start);
+        let (header, target) = begin_in(&member, &caller, &round, (worker, UploadId(random()?)), starts).await?;
         let max_bytes = CHUNK_BYTES.min(target.limits.max_chunk_bytes as usize).saturating_sub(SEQUENCE_BYTES);
         (header, target, split(request.pairs, max_bytes).iter().map(|chunk| encoded(chunk).chunk).collect())
     };
@@ -58,22 +61,21 @@ pub(super) async fn publish(
     Ok(v1::PublishBatchResponse { already, unchecked, round_uid })
 }
 
-/// Finds or starts the round of an encoded batch, and checks whether the caller may publish to it.
-async fn begin_encoded(
+/// Finds or starts the round of a batch, and checks whether the caller may publish to it.
+async fn begin_in(
     member: &Member,
     caller: &Caller,
-    request: &v1::PublishBatchRequest,
-    batch: &v1::EncodedBatch,
+    round: &BatchRound,
+    (worker, upload): (WorkerName, UploadId),
     starts: &Starts,
 ) -> Result<(Header, UploadTarget), ApiError> {
-    let (worker, upload) = validate::encoded_batch(request, batch)?;
     let begin_at = async |uid| {
         let header = Header { uid, worker: worker.clone(), upload };
         begin(member, caller, &header).await.map(|target| (header, target))
     };
-    match &batch.round {
-        Some(encoded_batch::Round::RoundUid(uid)) => begin_at(validate::uid(uid)?).await,
-        Some(encoded_batch::Round::Start(start)) => {
+    match round {
+        BatchRound::RoundUid(uid) => begin_at(validate::uid(uid)?).await,
+        BatchRound::Start(start) => {
             start.round_id.parse().iter().for_each(|id| caller.facts().round(id));
             let started = |confirmation| starts.start(member, caller, start, confirmation);
             match begin_at(started(Confirmation::ByPublication).await?).await {
@@ -82,7 +84,6 @@ async fn begin_encoded(
                 begun => begun,
             }
         }
-        None => Err(ApiError::field("encoded", "set round_uid or start")),
     }
 }
 

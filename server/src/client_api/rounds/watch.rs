@@ -1,17 +1,20 @@
 //! `WatchRound`: sends a round's current state, and then every change, so that clients need not poll.
 
+use std::mem;
+
 use futures::{StreamExt, stream};
 use silhouette_proto::v1;
-use tokio::time::{Duration, Instant, sleep_until};
-use tonic::Status;
+use tokio::time::{Duration, Instant, sleep_until, timeout};
+use tonic::{Request, Status};
 
 use super::ResponseStream;
 use crate::{
     access::Caller,
-    client_api::{validate::uid, wire},
+    client_api::{retrieval::small_table, validate::uid, wire},
     consensus::RoundChanges,
     error::{ApiError, RoundName},
     ids::{LogIndex, RoundUid},
+    limits::WaitingPermits,
     node::{Member, NodeHandle},
     state::{EndCause, Phase, PhaseName, Round, State},
 };
@@ -20,16 +23,37 @@ use crate::{
 /// pause between two events of a phase grows by the configured one for every so many workers.
 const WORKERS_PER_PAUSE: u32 = 16;
 
+/// A watch that only waits for its round sends nothing for this long, unless the round is decided. Most small rounds then take one event.
+const QUIET_TIME: Duration = Duration::from_millis(500);
+
+/// Who watches, and what the call counts towards.
+pub(super) struct Watching {
+    caller: Caller,
+    pub(super) permits: WaitingPermits,
+}
+
+impl Watching {
+    /// Without the call layer, nothing is allowed.
+    pub(super) fn of<T>(request: &Request<T>) -> Result<Self, ApiError> {
+        let permits = request.extensions().get().cloned().ok_or(ApiError::Busy)?;
+        Ok(Self { caller: Caller::of(request), permits })
+    }
+}
+
 /// Follows a round from the revision in the request.
 pub(super) async fn watch(
     node: NodeHandle,
-    caller: &Caller,
+    watching: Watching,
     request: &v1::WatchRoundRequest,
 ) -> Result<ResponseStream<v1::WatchRoundResponse>, ApiError> {
     let uid = uid(&request.round_uid)?;
     let member = node.member()?;
-    member.read_index().await?;
-    caller.check_round(&member.consensus.state(), &RoundName::Uid(uid))?;
+    // Its outcome will then come from a later entry, and a Ready round never changes.
+    let is_quiet = request.until_ready && is_under_way(&member.consensus.state(), uid);
+    if !is_quiet {
+        member.read_index().await?;
+    }
+    watching.caller.check_round(&member.consensus.state(), &RoundName::Uid(uid))?;
     let workers = member.consensus.state().round(uid).map_or(0, |round| round.spec().expected.workers());
     let pauses = if request.omit_workers { workers.div_ceil(WORKERS_PER_PAUSE) } else { 1 };
     let watcher = Watcher {
@@ -42,10 +66,15 @@ pub(super) async fn watch(
         revision_sent: LogIndex(request.after_revision),
         phase_sent: None,
         not_before: Instant::now(),
+        end: if request.until_ready { End::WithOutcome } else { End::WithRound },
+        table_for: request.with_table.then_some(watching),
+        is_quiet,
         is_over: false,
     };
     // Reject an unknown round at once rather than within the stream.
-    check_round(&watcher.member.consensus.state(), uid, watcher.revision_sent, wire::round_in_brief)?;
+    if !watcher.member.consensus.state().has_round(uid) {
+        return Err(ApiError::RoundNotFound { round: RoundName::Uid(uid) });
+    }
     Ok(stream::try_unfold(watcher, |mut watcher| async move {
         let change = watcher.change().await.map_err(Status::from)?;
         Ok(change.map(|change| (change, watcher)))
@@ -55,6 +84,15 @@ pub(super) async fn watch(
 
 /// Converts a round for an event.
 type Describe = fn(&State, &Round) -> v1::Round;
+
+/// When a stream ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum End {
+    /// Once the round is Ready or has failed.
+    WithOutcome,
+    /// Once the round is gone.
+    WithRound,
+}
 
 /// One stream of changes.
 struct Watcher {
@@ -70,12 +108,21 @@ struct Watcher {
     /// Minimum time between two messages of the same phase; changes in between are combined.
     pause: Duration,
     not_before: Instant,
+    end: End,
+    /// The caller, if it has asked for a small table and the round has not been Ready yet.
+    table_for: Option<Watching>,
+    /// Whether the quiet time has yet to pass. Until then, the state is not confirmed.
+    is_quiet: bool,
     is_over: bool,
 }
 
 impl Watcher {
     /// Waits for the next change; `None` after the last one.
     async fn change(&mut self) -> Result<Option<v1::WatchRoundResponse>, ApiError> {
+        if mem::take(&mut self.is_quiet) && self.unless_leaving(timeout(QUIET_TIME, self.outcome())).await?.is_err() {
+            // This node may be cut off from the others.
+            self.unless_leaving(self.member.read_index()).await??;
+        }
         while !self.is_over {
             self.unless_leaving(self.finish_pause()).await?;
             self.changes.any.mark_unchanged();
@@ -85,8 +132,15 @@ impl Watcher {
                 let state = self.member.consensus.state();
                 (check_round(&state, self.uid, self.revision_sent, self.describe)?, self.phase(&state))
             };
-            self.is_over = update.is_last;
-            if let Some(change) = update.change {
+            let is_decided = !matches!(phase, Some(PhaseName::Open | PhaseName::Sealed));
+            self.is_over = update.is_last || (is_decided && self.end == End::WithOutcome);
+            if let Some(mut change) = update.change {
+                if let Some(Watching { caller, permits }) = self.table_for.take_if(|_| phase == Some(PhaseName::Ready))
+                {
+                    // Boxed, or each watch would carry the space that loading a table takes.
+                    let table = Box::pin(small_table(&self.member, &caller, self.uid)).await;
+                    change.table = table.filter(|_| permits.add_download()).map(Box::new);
+                }
                 self.revision_sent = LogIndex(change.revision);
                 self.phase_sent = phase;
                 self.not_before = Instant::now() + self.pause;
@@ -99,6 +153,17 @@ impl Watcher {
             }
         }
         Ok(None)
+    }
+
+    /// Waits until the round is Ready, has failed or is gone, or until this member must no longer answer.
+    async fn outcome(&self) {
+        let mut milestones = self.changes.milestones.clone();
+        milestones.mark_unchanged();
+        while is_under_way(&self.member.consensus.state(), self.uid) && self.node.member().is_ok() {
+            if milestones.changed().await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Waits for the end of the pause, or until the round enters another phase: that is what most clients wait for.
@@ -127,6 +192,10 @@ impl Watcher {
     }
 }
 
+fn is_under_way(state: &State, uid: RoundUid) -> bool {
+    state.live_round(uid).is_some_and(|round| matches!(round.phase(), Phase::Open | Phase::Sealed(_)))
+}
+
 /// The result of a check of the state.
 struct WatchUpdate {
     /// The round, if it has changed.
@@ -148,6 +217,7 @@ fn check_round(
         round: Some(describe(state, &round)),
         revision: revision.0,
         deleted: matches!(round.phase(), Phase::Ended { cause: EndCause::Deleted, .. }),
+        table: None,
     });
     Ok(WatchUpdate { change, is_last: round.is_ended() })
 }

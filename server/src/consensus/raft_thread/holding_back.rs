@@ -1,6 +1,9 @@
 //! Collects proposals, so that they share a sync. Urgent ones are proposed once the queued inputs have been handled. The others
 //! wait for the next urgent proposal, or for a tick at which no entry is on its way. So their own sync does not delay a command
 //! that a client is waiting for.
+//!
+//! While several rounds are publishing at once, proposals are also committed in groups: each waits until the previous group is committed.
+//! A lone round never waits like that, since it would gain nothing from fewer syncs and messages.
 
 use std::{collections::BTreeMap, mem};
 
@@ -12,9 +15,15 @@ use crate::{
     ids::RoundUid,
 };
 
+/// A group of this size does not wait, so that large uploads keep the network and the disks busy.
+const GROUP_BYTES: usize = 128 << 10;
+
 #[derive(Default)]
 pub(super) struct HeldBack {
     proposals: Vec<Proposal>,
+    bytes: usize,
+    /// The last log index of the latest group that had publications of several rounds.
+    group_end: u64,
     /// Whether one of them is urgent, or a tick has released them.
     are_due: bool,
     /// How many reports have come in for each sealing that is not agreed on yet.
@@ -29,6 +38,7 @@ impl RaftThread {
             Urgency::Later => false,
             Urgency::Report { uid, reseal } => self.count_report(uid, reseal),
         };
+        self.replica.held_back.bytes += proposal.data.len();
         self.replica.held_back.proposals.push(proposal);
         self.replica.held_back.are_due |= is_urgent;
     }
@@ -42,10 +52,24 @@ impl RaftThread {
     }
 
     pub(super) fn propose_if_due(&mut self) {
-        if mem::take(&mut self.replica.held_back.are_due) {
-            let proposals = mem::take(&mut self.replica.held_back.proposals);
-            self.propose(proposals);
+        if self.awaits_group() || !mem::take(&mut self.replica.held_back.are_due) {
+            return;
         }
+        let proposals = mem::take(&mut self.replica.held_back.proposals);
+        let mut rounds = proposals.iter().filter_map(|proposal| proposal.secret_round);
+        let is_crowded = rounds.next().is_some_and(|first| rounds.any(|other| other != first));
+        self.replica.held_back.bytes = 0;
+        self.propose(proposals);
+        if is_crowded {
+            self.replica.held_back.group_end = self.node.raft.raft_log.last_index();
+        }
+    }
+
+    fn awaits_group(&self) -> bool {
+        let (raft, held) = (&self.node.raft, &self.replica.held_back);
+        // The group may be from an earlier term, and gone from the log.
+        let is_in_flight = raft.raft_log.committed < held.group_end.min(raft.raft_log.last_index());
+        raft.state == StateRole::Leader && is_in_flight && held.bytes < GROUP_BYTES
     }
 
     /// Counts a report of an encoding, and returns whether it may complete a majority. A wrong guess, as after an election,

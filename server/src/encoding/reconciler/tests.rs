@@ -60,15 +60,24 @@ async fn hold_stored(reconciler: &mut EncodingReconciler, is_cached: bool) -> (T
 }
 
 #[tokio::test]
-async fn a_thread_that_ends_without_a_result_has_failed_to_encode() {
-    let (node, reconciler) = reconciler().await;
-    let (consensus, (thread, tasks)) = (node.consensus().clone(), mpsc::channel());
-    publish_round(&consensus, 1).await;
-    let pool = Arc::clone(&reconciler.loader.pool);
-    let encoding = tokio::spawn(encode_in_turn((uid(1), 0), thread, pool, consensus, settings()));
-    until("the task is dropped", || tasks.try_recv().is_ok()).await;
-    let result = encoding.await.expect("it ends");
-    assert!(result.is_ok_and(|result| result.outcome == EncodingOutcome::Failed && result.round.is_none()));
+async fn an_encode_that_panics_has_failed_and_its_job_goes_on() {
+    let (node, mut reconciler) = reconciler().await;
+    let (consensus, thread) = (node.consensus().clone(), reconciler.threads.of(Lane::Small).expect("a thread"));
+    for round in [1, 2] {
+        publish_round(&consensus, round).await;
+        sealing::seal(&consensus, uid(round), 0).await.expect("sealed");
+    }
+    let panics = std::sync::Once::new();
+    let observe_encode = Arc::new(move |_| {
+        let mut is_first = false;
+        panics.call_once(|| is_first = true);
+        assert!(!is_first, "the first encode panics");
+    });
+    let (pool, settings) = (Arc::clone(&reconciler.loader.pool), EncodingSettings { observe_encode, ..settings() });
+    let results = encode_in_turn(vec![(uid(1), 0), (uid(2), 0)], thread, pool, consensus, settings).await;
+    let has_failed =
+        results.into_iter().map(|(_, result)| result.expect("a result").outcome == EncodingOutcome::Failed);
+    assert_eq!(has_failed.collect::<Vec<_>>(), [true, false]);
     stop(vec![node]).await;
 }
 
@@ -362,8 +371,8 @@ async fn pairs_are_not_looked_for_before_they_are_written() {
         decide(&view, &LocalEncodings::default()).encode.into_values().next()
     };
     assert_eq!(encodes(LogIndex(sealed.0 - 1)), None);
-    assert_eq!(encodes(sealed), Some((uid(1), 0)));
-    assert_eq!(reconciler.decide().1.encode, [(Lane::Small, (uid(1), 0))].into(), "all was applied");
+    assert_eq!(encodes(sealed), Some(vec![(uid(1), 0)]));
+    assert_eq!(reconciler.decide().1.encode, [(Lane::Small, vec![(uid(1), 0)])].into(), "all was applied");
     stop(vec![node]).await;
 }
 

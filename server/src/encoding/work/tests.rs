@@ -36,6 +36,7 @@ fn ready(number: u8, is_listed_holder: bool) -> RoundView {
         sources: vec![MemberId(2), MemberId(3)],
         awaits_storage: false,
         needs_encoding: false,
+        quick_encode: None,
     };
     RoundView {
         uid: uid(number),
@@ -57,8 +58,8 @@ fn with_result(number: u8, reseal: u32, outcome: EncodingOutcome) -> LocalEncodi
 }
 
 /// A sealing in the lane for large rounds.
-fn large(number: u8, reseal: u32) -> BTreeMap<Lane, SealingId> {
-    [(Lane::Large, (uid(number), reseal))].into()
+fn large(number: u8, reseal: u32) -> BTreeMap<Lane, Vec<SealingId>> {
+    [(Lane::Large, vec![(uid(number), reseal)])].into()
 }
 
 fn held(number: u8) -> LocalEncodings {
@@ -85,11 +86,32 @@ fn small_and_large_rounds_wait_only_for_their_own_kind() {
     let small = |number, sealed_at| RoundView { lane: Lane::Small, ..sealed(number, sealed_at) };
     let view = view(vec![sealed(1, 10), sealed(2, 20), small(3, 40), small(4, 30)]);
     let next = |encoding| decide(&view, &LocalEncodings { encoding, ..LocalEncodings::default() }).encode;
-    let (first_small, first_large) = ((Lane::Small, (uid(4), 0)), (Lane::Large, (uid(1), 0)));
-    assert_eq!(next([].into()), [first_small, first_large].into());
-    assert_eq!(next([first_large].into()), [first_small].into());
-    assert_eq!(next([first_small].into()), [first_large].into());
-    assert_eq!(next([first_small, first_large].into()), [].into());
+    let both_small = || (Lane::Small, vec![(uid(4), 0), (uid(3), 0)]);
+    let first_large = || (Lane::Large, vec![(uid(1), 0)]);
+    assert_eq!(next([].into()), [both_small(), first_large()].into());
+    assert_eq!(next([first_large()].into()), [both_small()].into());
+    assert_eq!(next([both_small()].into()), [first_large()].into());
+    assert_eq!(next([both_small(), first_large()].into()), [].into());
+}
+
+#[test]
+fn a_round_that_is_quick_to_encode_is_fetched_only_if_that_fails() {
+    let work = |quick, local: &LocalEncodings| {
+        let mut round = ready(1, false);
+        if let PhaseView::Ready { quick_encode, .. } = &mut round.phase {
+            *quick_encode = Some(quick);
+        }
+        let work = decide(&view(vec![round]), local);
+        (work.encode.len(), work.obtain.len())
+    };
+    assert_eq!(work(QuickEncode::Now, &LocalEncodings::default()), (1, 0));
+    assert_eq!(work(QuickEncode::Soon, &LocalEncodings::default()), (0, 0));
+    assert_eq!(work(QuickEncode::Now, &held(1)), (0, 0));
+    for own in [EncodingOutcome::Failed, outcome(OTHERS)] {
+        assert_eq!(work(QuickEncode::Now, &with_result(1, 0, own)), (0, 1));
+    }
+    let without_room = LocalEncodings { postponed: [uid(1)].into(), ..LocalEncodings::default() };
+    assert_eq!(work(QuickEncode::Now, &without_room), (0, 1));
 }
 
 #[test]
@@ -283,6 +305,7 @@ fn a_round_that_no_member_holds_is_encoded_once_more_even_if_that_fails() {
         is_listed_holder: false,
         sources: Vec::new(),
         needs_encoding: true,
+        quick_encode: None,
     };
     let view = view(vec![RoundView { phase, reported: Some(outcome(FILES)), ..ready(1, false) }]);
     assert_eq!(decide(&view, &LocalEncodings::default()).encode, BTreeMap::new(), "it may be on disk");

@@ -8,9 +8,10 @@ use silhouette_harness::{
     rounds::SMALL_ROUND_PAIRS,
     wire::{self, Wire},
 };
+use silhouette_pir::okvs::sorted::Records;
 use silhouette_proto::{
     PlainPairs, chunks_digest,
-    v1::{self, publish_values_response::Event as StreamEvent},
+    v1::{self, exchange_response::Event as ExchangeEvent, publish_values_response::Event as StreamEvent},
 };
 use tokio::time::timeout;
 use tonic::{Code, Status};
@@ -19,6 +20,9 @@ use super::model::{Answer, Change, Operation, Phase, Spec, View};
 
 /// After this time a call counts as unanswered.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
+
+/// How long an exchange waits for its round after its publication. Most rounds lack a worker for longer.
+const EXCHANGE_WAIT: Duration = Duration::from_millis(200);
 
 /// Each worker publishes its name as the key.
 pub(super) const WORKERS: [&str; 2] = ["ann", "bob"];
@@ -29,6 +33,8 @@ pub(super) enum Request {
     Start,
     /// The first call of a step: an encoded batch that starts its round, unless that exists.
     StartAndPublish,
+    /// The same batch in a call that goes on to wait for the round, and brings its table.
+    Exchange,
     PublishBatch,
     PublishValues,
     Seal,
@@ -43,7 +49,7 @@ pub(super) enum Request {
 
 impl Request {
     pub(super) fn needs_uid(self) -> bool {
-        !matches!(self, Self::Start | Self::StartAndPublish | Self::Get | Self::List | Self::Lookup)
+        !matches!(self, Self::Start | Self::StartAndPublish | Self::Exchange | Self::Get | Self::List | Self::Lookup)
     }
 }
 
@@ -99,7 +105,7 @@ impl Call {
         let (start, publish) = (Change::Start(self.spec), Change::Publish { worker: self.worker, value: self.value });
         match self.request {
             Request::Start => of_change(start, outcome),
-            Request::StartAndPublish => of_start_and_publication(start, publish, outcome),
+            Request::StartAndPublish | Request::Exchange => of_start_and_publication(start, publish, outcome),
             Request::PublishBatch | Request::PublishValues => of_change(publish, outcome),
             Request::Seal => of_change(Change::Seal, outcome),
             Request::Delete => of_change(Change::Delete, outcome),
@@ -113,7 +119,7 @@ impl Call {
         let (rounds, round_uid) = (&mut target.wire.rounds, target.uid.clone());
         let round = match self.request {
             Request::Start => rounds.start_round(self.start_request(target.id)).await?.into_inner().round,
-            Request::StartAndPublish => return self.start_and_publish(target).await,
+            Request::StartAndPublish | Request::Exchange => return self.start_and_publish(target).await,
             Request::PublishBatch | Request::PublishValues => return Ok((self.publish(target).await?, Vec::new())),
             Request::Seal => rounds.seal_round(v1::SealRoundRequest { round_uid }).await?.into_inner().round,
             Request::Delete => {
@@ -162,10 +168,13 @@ impl Call {
             chunk: chunk.into(),
         });
         let request = v1::PublishBatchRequest { worker: worker.to_owned(), encoded, ..Default::default() };
-        let v1::PublishBatchResponse { already, unchecked, round_uid } =
-            target.wire.rounds.publish_batch(request).await?.into_inner();
+        let (v1::PublishBatchResponse { already, unchecked, round_uid }, later) = if self.request == Request::Exchange {
+            exchange(target.wire, request).await?
+        } else {
+            (target.wire.rounds.publish_batch(request).await?.into_inner(), Vec::new())
+        };
         let uid = u128::from_str_radix(&round_uid, 16).map_err(|_| Failure::Final(None))?;
-        Ok((answer_of(v1::Published { already, unchecked }), vec![View::Uid(uid)]))
+        Ok((answer_of(v1::Published { already, unchecked }), [vec![View::Uid(uid)], later].concat()))
     }
 
     async fn publish(self, mut target: Target) -> Result<Answer, Failure> {
@@ -193,6 +202,31 @@ impl Call {
     }
 }
 
+/// Returns the acknowledgement, and what the call shows if its round is soon Ready.
+async fn exchange(
+    mut wire: Wire,
+    publication: v1::PublishBatchRequest,
+) -> Result<(v1::PublishBatchResponse, Vec<View>), Failure> {
+    let request = v1::ExchangeRequest { publication: Some(publication), with_table: true };
+    let mut events = wire.rounds.exchange(request).await?.into_inner();
+    let Some(ExchangeEvent::Published(published)) = events.message().await?.and_then(|first| first.event) else {
+        return Err(Failure::Unanswered);
+    };
+    let next = timeout(EXCHANGE_WAIT, events.message()).await.ok().and_then(|message| message.ok()??.event);
+    let Some(ExchangeEvent::Change(change)) = next else { return Ok((published, Vec::new())) };
+    let Some(v1::SmallTable { encoding, .. }) = change.table.map(|table| *table) else {
+        return Ok((published, Vec::new()));
+    };
+    let (description, spec) = description_of_download(change.round)?;
+    let values = if spec.plain {
+        plain_values(encoding.into())?
+    } else {
+        let found = Records::from_vec(encoding.into()).map_err(|_| Failure::Final(None))?.get_all(&WORKERS);
+        View::Values([0, 1].map(|worker| found[worker].as_ref().map(|value| value[0])))
+    };
+    Ok((published, vec![description, values]))
+}
+
 async fn look_up(target: Target) -> Result<View, Failure> {
     // A new client each time, so that the node has to answer, and not a cache.
     let reader = Client::builder().endpoint(target.endpoint).discover_members(false).build();
@@ -208,16 +242,23 @@ async fn wait_and_download(mut target: Target) -> Result<Vec<View>, Failure> {
     let request = v1::DownloadEncodingRequest { round_uid: target.uid, wait: true, ..Default::default() };
     let mut parts = target.wire.retrieval.download_encoding(request).await?.into_inner();
     let first = parts.message().await?.ok_or(Failure::Unanswered)?;
-    let Some(View::Round { uid, spec, phase: Phase::Ready, published }) = first.round.and_then(view_of) else {
-        return Err(Failure::Final(None));
-    };
-    let mut views = vec![View::Download { uid, spec, published }];
-    if spec.plain {
-        // All pairs fit into the first part.
-        let pairs = PlainPairs::from_bytes(first.part.into()).map_err(|_| Failure::Final(None))?;
-        views.push(View::Values(WORKERS.map(|worker| pairs.vartime_get(worker.as_bytes()).map(|value| value[0]))));
+    let (description, spec) = description_of_download(first.round)?;
+    // All pairs fit into the first part.
+    Ok(if spec.plain { vec![description, plain_values(first.part.into())?] } else { vec![description] })
+}
+
+fn description_of_download(round: Option<v1::Round>) -> Result<(View, Spec), Failure> {
+    match round.and_then(view_of) {
+        Some(View::Round { uid, spec, phase: Phase::Ready, published }) => {
+            Ok((View::Download { uid, spec, published }, spec))
+        }
+        _ => Err(Failure::Final(None)),
     }
-    Ok(views)
+}
+
+fn plain_values(encoding: Vec<u8>) -> Result<View, Failure> {
+    let pairs = PlainPairs::from_bytes(encoding).map_err(|_| Failure::Final(None))?;
+    Ok(View::Values(WORKERS.map(|worker| pairs.vartime_get(worker.as_bytes()).map(|value| value[0]))))
 }
 
 fn answer_of(published: v1::Published) -> Answer {

@@ -24,9 +24,10 @@ const ROUNDS_IN_USE: usize = 3;
 const CALLS_PER_ROUND: u32 = 30;
 
 /// How often each request is made. Most rounds live through all their phases before they are deleted.
-const WEIGHTS: [(Request, usize); 11] = [
+const WEIGHTS: [(Request, usize); 12] = [
     (Request::Start, 3),
-    (Request::StartAndPublish, 3),
+    (Request::StartAndPublish, 2),
+    (Request::Exchange, 2),
     (Request::PublishBatch, 3),
     (Request::PublishValues, 2),
     (Request::Seal, 1),

@@ -1,4 +1,5 @@
-//! Two rounds at once, one with a bound and one without flags, and sixteen workers that publish to both.
+//! Two rounds at once, one with a bound and one without flags, and sixteen workers that publish to both. Every other worker uses
+//! `exchange`.
 
 use std::sync::{
     Arc,
@@ -7,7 +8,7 @@ use std::sync::{
 
 use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
-use silhouette_client::{Client, Mode, Phase, RoundSpec, RoundUid};
+use silhouette_client::{Client, Mode, Phase, Round, RoundSpec, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
     rounds::{Pairs, SMALL_ROUND_PAIRS, check_answers, random_pairs},
@@ -90,28 +91,38 @@ impl Wave {
                 (_, true) => (RoundSpec::for_workers(WORKERS), LARGE_PAIRS_PER_WORKER),
                 _ => (RoundSpec::for_workers(WORKERS), PAIRS_PER_WORKER),
             };
-            let uid = client.start_round(&format!("wave-{number}/{round}"), &spec).await?.uid;
+            let started = client.start_round(&format!("wave-{number}/{round}"), &spec).await?;
             let pairs = random_pairs(random, WORKERS as usize * pairs_per_worker);
             for (worker, part) in pairs.chunks(pairs_per_worker).enumerate() {
                 let publication = round * WORKERS as usize + worker;
-                wave.publish(client.clone(), uid, worker, part.to_vec(), publication);
+                wave.publish(client.clone(), (started.clone(), spec.clone()), worker, part.to_vec(), publication);
             }
-            wave.follow(client.clone(), uid);
-            wave.rounds.push(Published { uid, pairs });
+            wave.follow(client.clone(), started.uid);
+            wave.rounds.push(Published { uid: started.uid, pairs });
         }
         Ok(wave)
     }
 
-    fn publish(&mut self, client: Client, uid: RoundUid, worker: usize, pairs: Pairs, publication: usize) {
-        let progress = Arc::clone(&self.progress);
+    fn publish(&mut self, client: Client, round: (Round, RoundSpec), worker: usize, pairs: Pairs, publication: usize) {
+        let (progress, (Round { id, uid, .. }, spec)) = (Arc::clone(&self.progress), round);
         self.tasks.push(tokio::spawn(async move {
-            let (durable, all) = &progress.publications[publication];
-            let publishing = client.publish(uid, format!("w{worker}"), pairs).on_progress(|so_far| {
+            let ((durable, all), name) = (&progress.publications[publication], format!("w{worker}"));
+            let observe = |so_far: silhouette_client::Progress| {
                 durable.store(so_far.done, Ordering::Relaxed);
                 all.store(so_far.total, Ordering::Relaxed);
-            });
-            publishing.await.with_context(|| format!("worker {worker} of round {uid} cannot publish"))?;
+            };
+            let wait = if worker.is_multiple_of(2) {
+                client.publish(uid, name, pairs.clone()).on_progress(observe).await.map(|_| None)
+            } else {
+                let exchange = client.exchange(id, &spec, name, pairs.clone()).on_progress(observe);
+                exchange.timeout(TIME_LIMIT).publish().await.map(|(_, wait)| Some(wait))
+            };
+            let wait = wait.with_context(|| format!("worker {worker} of round {uid} cannot publish"))?;
             progress.acknowledged.fetch_add(1, Ordering::Relaxed);
+            if let Some(wait) = wait {
+                wait.await.with_context(|| format!("the exchange of worker {worker} in round {uid} fails"))?;
+                check_answers(&client, uid, &pairs, Mode::Download).await.context("after an exchange")?;
+            }
             Ok(())
         }));
     }

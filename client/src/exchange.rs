@@ -39,6 +39,7 @@ impl<'a> Exchange<'a> {
     /// # Errors
     /// Those of [`Client::start_round`] and [`Client::publish`].
     pub async fn publish<'w>(self) -> Result<(Published, Wait<'w>), Error> {
+        self.publish.check_worker()?;
         let call = BatchCall::Exchange { with_table: self.client.brings_tables() };
         let (published, stream) = with_request_id(self.publish.run(call)).await?;
         let wait = Wait::new(&self.client, published.round, stream);

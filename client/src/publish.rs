@@ -17,7 +17,7 @@ use stream::Upload;
 use tonic::Code;
 
 use crate::{
-    Client, Error, Progress, Reason, RoundSpec, RoundUid,
+    Client, Error, Progress, Reason, RoundSpec, RoundUid, Workers,
     network::{Call, RetryingCall, rounds},
     request,
     request::with_request_id,
@@ -82,6 +82,19 @@ impl<'a> Publish<'a> {
     pub fn on_progress(mut self, observe: impl FnMut(Progress) + Send + 'a) -> Self {
         self.observe = Box::new(observe);
         self
+    }
+
+    /// Fails if the round would be started for other workers. A mistyped name would otherwise leave a round behind that takes the id.
+    pub(crate) fn check_worker(&self) -> Result<(), Error> {
+        match &self.destination {
+            Destination::Start(id, RoundSpec { workers: Workers::Named(names), .. })
+                if !names.contains(&self.worker) =>
+            {
+                let problem = format!("{} is not among the names that were given for the workers of {id}", self.worker);
+                Err(Error::precondition(Reason::WorkerNotExpected, problem))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Publishes the pairs. If that took an `Exchange`, returns its stream too.

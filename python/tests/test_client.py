@@ -438,13 +438,14 @@ def test_only_a_plain_round_is_listed(client: Client) -> None:
     assert refused.value.reason == "ROUND_NOT_PLAIN"
 
 
-def test_an_exchange_waits_for_all_workers_and_can_be_repeated(client: Client) -> None:
+def test_an_exchange_waits_for_all_workers_and_can_be_repeated(client: Client, endpoint: str) -> None:
     spec = RoundSpec(workers=["ann", "bob"], value_type=float)
     with pytest.raises(TimedOutError, match="bob"):
         client.exchange("exchanged", spec, "ann", {"a": 1}, timeout=0.1)
 
     async def bob() -> Round:
-        return await connect_async(client._endpoints).exchange("exchanged", spec, "bob", pd.Series({"b": 0.5}))
+        async with connect_async(endpoint) as other:
+            return await other.exchange("exchanged", spec, "bob", pd.Series({"b": 0.5}))
 
     assert asyncio.run(bob()).workers_published == 2
     assert client.get_many(client.exchange("exchanged", spec, "ann", {"a": 1}), ["a", "b"]) == [1.0, 0.5]

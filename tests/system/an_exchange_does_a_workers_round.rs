@@ -1,6 +1,6 @@
 //! `exchange` starts a round, publishes, waits and brings a small table, with the results and the limits of the separate calls.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
@@ -122,31 +122,29 @@ async fn workers_that_wait_count_as_watches_and_shut_out_nobody() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_command_publishes_only_if_it_can_read_both_of_its_files() -> Result<()> {
+async fn the_command_starts_no_round_after_a_mistake_and_can_be_repeated() -> Result<()> {
+    const UNCHANGED: i32 = 3;
     let cluster = Cluster::of(1, Configuration::short_times()).await?;
-    let (control, keys) = (cluster.control(), cluster.folder().join("keys.txt"));
-    let keys_from = format!("--keys-from={}", keys.display());
+    let control = cluster.control();
     let exchange = async |worker: &str, pairs: &str, further: &[&str]| {
-        let command = ["round", "exchange", "step", "--workers=2", "--value-type=u64", "--from=-", "--worker", worker];
+        let command =
+            ["round", "exchange", "step", "--workers=w0,w1", "--value-type=u64", "--from=-", "--worker", worker];
         control.run_with_input(&[&command, further].concat(), pairs).await
     };
-    for (pairs, flag, cause) in [
-        ("a\t1\n", keys_from.as_str(), "keys.txt"),
-        ("a\t1\n", "--keys-from=-", "cannot both read standard input"),
-        ("a\t1\nb\tone\n", "a", "line 2"),
-        ("", "a", "has no pairs"),
-    ] {
-        let refused = exchange("w0", pairs, &[flag]).await?;
+    for (worker, pairs, cause) in
+        [("wO", "a\t1\n", "wO is not among"), ("w0", "a\t1\nb\tone\n", "line 2"), ("w0", "", "has no pairs")]
+    {
+        let refused = exchange(worker, pairs, &[]).await?;
         ensure!(refused.code != 0 && refused.stderr.contains(cause), "{refused:?}");
     }
     ensure!(cluster.client()?.list_rounds().await?.is_empty());
 
-    fs::write(&keys, "a\nc\n")?;
-    let reading = ["b", &keys_from, "--output=json"];
+    let reading = ["b", "a", "c", "--output=json"];
     let (reader, other) = tokio::try_join!(exchange("w0", "a\t1\n", &reading), exchange("w1", "b\t2\n", &[]))?;
     let values = reader.document()?.as_array().map(|all| all.iter().map(|entry| entry["value"].clone()).collect());
     ensure!(values == Some(vec![json!(2), json!(1), json!(null)]), "{values:?}");
     ensure!(other.stdout.contains("round/step ready"), "{other:?}");
+    assert_eq!(exchange("w1", "b\t2\n", &["--error-unchanged"]).await?.code, UNCHANGED);
     cluster.passed();
     Ok(())
 }

@@ -49,7 +49,7 @@ class Client(Connection):
     the same settings. While a call waits, other threads keep running, and Ctrl-C interrupts the call.
     """
 
-    def exchange(self, id: str, spec: RoundSpec, worker: str, pairs: Pairs, timeout: float | None = None) -> Round:
+    def exchange(self, id: str, spec: RoundSpec, worker: str, pairs: Pairs, *, timeout: float | None = None) -> Round:
         """Does what `start_round`, `publish` and `wait` do, and returns the ready round. Every worker calls this.
 
         In a small round, all of that takes one request, and the lookups that follow take none. After any error, the

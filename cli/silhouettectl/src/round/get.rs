@@ -15,6 +15,8 @@ use crate::{
     value_type::{Notation as _, ValueType, choose_type, type_flag},
 };
 
+pub(super) const KEYS_HAVE_NO_NAMES: &str = "looked-up keys have no names";
+
 /// The command's arguments.
 #[derive(Debug, Args)]
 #[command(before_help = "\
@@ -87,28 +89,19 @@ impl From<ReadMode> for Mode {
 impl Get {
     /// Looks up the keys in the round. A key that was not published is a valid result, not an error.
     pub(crate) async fn run(self, session: &Session) -> Result<Exit, Failure> {
-        let content = self.read_keys(session).await?;
-        self.look_up(session, &session.reader()?, self.id.as_str().into(), content).await
-    }
-
-    /// A lookup of these keys, and of those in a file, with the defaults of all other flags.
-    pub(super) fn with_defaults(id: String, keys: Vec<String>, from: Option<Source>) -> Self {
-        let (layout, mode) = (Layout::default(), ReadMode::Auto);
-        Self {
-            id,
-            reading: Reading { keys, from, layout, value_type: None, lookups: None, mode, expect: None },
-            column: None,
-        }
-    }
-
-    /// Returns the content of the file with keys, and reports the mistakes that show without the round.
-    pub(super) async fn read_keys(&self, session: &Session) -> Result<Vec<u8>, Failure> {
         let content = self.reading.read_file(session, self.reading.file(self.column.as_ref(), true)).await?;
         if content.len() <= EARLY_CHECK_BYTES {
             // Only a round of JSON documents takes every dictionary.
             self.keys_in(&content, self.reading.value_type.unwrap_or(ValueType::Json))?;
         }
-        Ok(content)
+        self.look_up(session, &session.reader()?, self.id.as_str().into(), content).await
+    }
+
+    /// A lookup of these keys, with the defaults of all flags.
+    pub(super) fn of_keys(id: String, keys: Vec<String>) -> Self {
+        let (layout, mode) = (Layout::default(), ReadMode::Auto);
+        let reading = Reading { keys, from: None, layout, value_type: None, lookups: None, mode, expect: None };
+        Self { id, reading, column: None }
     }
 
     fn keys_in(&self, content: &[u8], kind: ValueType) -> Result<KeysToFind, Failure> {
@@ -163,7 +156,7 @@ impl Reading {
 
     /// Checks the flags, and returns the content of the file.
     pub(crate) async fn read_file(&self, session: &Session, file: Option<InputFile<'_>>) -> Result<Vec<u8>, Failure> {
-        session.refuse_names("looked-up keys have no names")?;
+        session.refuse_names(KEYS_HAVE_NO_NAMES)?;
         if let Some(contradiction) = self.layout.contradiction(self.from.as_ref().and_then(Source::format)) {
             return Err(Failure::Usage(contradiction.to_owned()));
         }

@@ -18,6 +18,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("silhouette.bin"), compiler.encode_file_descriptor_set())?;
     let grpc = cfg!(feature = "grpc");
     let generator = tonic_prost_build::configure().build_client(grpc).build_server(grpc);
-    let generator = generator.boxed("ExchangeResponse.event.change").boxed("WatchRoundResponse.table");
+    let generator = generator.boxed("RoundsExchangeResponse.event.change").boxed("WatchRoundResponse.table");
     Ok(generator.bytes(".").codec_path("crate::SmallBufferCodec").compile_fds(compiler.file_descriptor_set())?)
 }

@@ -12,7 +12,7 @@ use std::{
 
 pub(crate) use chunks::Chunks;
 use futures_util::TryFutureExt as _;
-use silhouette_proto::v1::{self, EncodedBatch, ExchangeRequest, PublishBatchRequest, encoded_batch};
+use silhouette_proto::v1::{self, EncodedBatch, PublishBatchRequest, RoundsExchangeRequest, encoded_batch};
 use stream::Upload;
 use tonic::Code;
 
@@ -149,7 +149,7 @@ impl<'a> Publish<'a> {
         let Some((link, connection)) = attempts.try_to_connect().await? else { return Ok(None) };
         let sending = async {
             if let BatchCall::Exchange { with_table } = call {
-                let request = ExchangeRequest { publication: Some(request.clone()), with_table };
+                let request = RoundsExchangeRequest { publication: Some(request.clone()), with_table };
                 match OpenStream::exchange(&link, connection.clone(), request).await {
                     // The node has not been upgraded yet.
                     Err(status) if status.code() == Code::Unimplemented => {}

@@ -3,8 +3,8 @@
 use std::{fmt, mem, sync::Arc};
 
 use silhouette_proto::v1::{
-    ExchangeRequest, ExchangeResponse, PublishBatchResponse, SmallTable, WatchRoundRequest, WatchRoundResponse,
-    exchange_response::Event,
+    PublishBatchResponse, RoundsExchangeRequest, RoundsExchangeResponse, SmallTable, WatchRoundRequest,
+    WatchRoundResponse, rounds_exchange_response::Event,
 };
 use tokio::{
     select,
@@ -91,7 +91,7 @@ pub(crate) struct OpenStream {
 #[derive(Debug)]
 enum Changes {
     OfWatch(Streaming<WatchRoundResponse>),
-    OfExchange(Streaming<ExchangeResponse>),
+    OfExchange(Streaming<RoundsExchangeResponse>),
 }
 
 impl OpenStream {
@@ -99,7 +99,7 @@ impl OpenStream {
     pub(crate) async fn exchange(
         link: &Arc<Link>,
         connection: Connection,
-        request: ExchangeRequest,
+        request: RoundsExchangeRequest,
     ) -> Result<(PublishBatchResponse, Self), Status> {
         let mut events = rounds(connection).exchange(request).await?.into_inner();
         let Some(Event::Published(response)) = events.message().await?.and_then(|first| first.event) else {

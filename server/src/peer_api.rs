@@ -11,8 +11,8 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use parking_lot::RwLock;
 use silhouette_proto::v1::{
-    self, EncodingFile, FetchEncodingRequest, FetchEncodingResponse, FetchSnapshotRequest, FetchSnapshotResponse,
-    PeerHeader, RaftExchangeRequest, SnapshotChunk, SnapshotEnd, fetch_snapshot_response::Part,
+    self, EncodingFile, ExchangeRequest, FetchEncodingRequest, FetchEncodingResponse, FetchSnapshotRequest,
+    FetchSnapshotResponse, PeerHeader, SnapshotChunk, SnapshotEnd, fetch_snapshot_response::Part,
     raft_server::RaftServer,
 };
 use tokio::sync::mpsc;
@@ -102,8 +102,8 @@ type PartStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 impl v1::raft_server::Raft for RaftService {
     async fn exchange(
         &self,
-        request: Request<Streaming<RaftExchangeRequest>>,
-    ) -> Result<Response<v1::RaftExchangeResponse>, Status> {
+        request: Request<Streaming<ExchangeRequest>>,
+    ) -> Result<Response<v1::ExchangeResponse>, Status> {
         let mut batches = request.into_inner();
         while let Some(batch) = batches.message().await? {
             // Check each batch again: the sender may have been removed, or this member detached. Heartbeats do not wait
@@ -119,7 +119,7 @@ impl v1::raft_server::Raft for RaftService {
             }
             member.consensus.receive(messages).await;
         }
-        Ok(Response::new(v1::RaftExchangeResponse {}))
+        Ok(Response::new(v1::ExchangeResponse {}))
     }
 
     type FetchSnapshotStream = PartStream<v1::FetchSnapshotResponse>;

@@ -122,7 +122,7 @@ func exchange(ctx context.Context, rounds v1.RoundsClient, pairs []*v1.Pair) (*v
 		Plain:       !*private,
 	}}
 	publication := &v1.PublishBatchRequest{Start: start, Worker: *worker, Pairs: pairs}
-	events, err := rounds.Exchange(ctx, &v1.ExchangeRequest{Publication: publication, WithTable: !*private})
+	events, err := rounds.Exchange(ctx, &v1.RoundsExchangeRequest{Publication: publication, WithTable: !*private})
 	if err != nil {
 		return nil, err
 	}

@@ -128,9 +128,12 @@ impl Rounds for RoundsService {
         self.forwarder.execute(self.node.member()?, request, local, forward).await
     }
 
-    type ExchangeStream = ResponseStream<v1::ExchangeResponse>;
+    type ExchangeStream = ResponseStream<v1::RoundsExchangeResponse>;
 
-    async fn exchange(&self, request: Request<v1::ExchangeRequest>) -> Result<Response<Self::ExchangeStream>, Status> {
+    async fn exchange(
+        &self,
+        request: Request<v1::RoundsExchangeRequest>,
+    ) -> Result<Response<Self::ExchangeStream>, Status> {
         Ok(Response::new(exchange::exchange(self, request).await?))
     }
 

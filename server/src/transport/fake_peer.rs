@@ -20,7 +20,7 @@ const PART_BYTES: usize = 4;
 
 pub(crate) enum FakePeer {
     /// Passes on the messages that it receives.
-    Collector(mpsc::UnboundedSender<v1::RaftExchangeRequest>),
+    Collector(mpsc::UnboundedSender<v1::ExchangeRequest>),
     /// Refuses messages, as a member that has removed the sender does.
     Remover,
     /// Sends this many parts of an encoding per call, and then fails.
@@ -46,13 +46,13 @@ impl Raft for FakePeer {
     type FetchSnapshotStream = BoxStream<'static, Result<v1::FetchSnapshotResponse, Status>>;
     type FetchEncodingStream = BoxStream<'static, Result<v1::FetchEncodingResponse, Status>>;
 
-    async fn exchange(&self, request: Request<Streaming<v1::RaftExchangeRequest>>) -> Answer<v1::RaftExchangeResponse> {
+    async fn exchange(&self, request: Request<Streaming<v1::ExchangeRequest>>) -> Answer<v1::ExchangeResponse> {
         let Self::Collector(received) = self else { return Err(ApiError::Removed { member: MemberId(1) }.into()) };
         let mut batches = request.into_inner();
         while let Some(batch) = batches.message().await? {
             received.send(batch).ok();
         }
-        Ok(Response::new(v1::RaftExchangeResponse {}))
+        Ok(Response::new(v1::ExchangeResponse {}))
     }
 
     async fn fetch_encoding(&self, request: Request<v1::FetchEncodingRequest>) -> Answer<Self::FetchEncodingStream> {

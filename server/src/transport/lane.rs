@@ -13,7 +13,7 @@ use parking_lot::RwLock;
 use raft::prelude::Message;
 use silhouette_proto::{
     connect_error,
-    v1::{PeerHeader, RaftExchangeRequest, raft_client::RaftClient},
+    v1::{ExchangeRequest, PeerHeader, raft_client::RaftClient},
 };
 use tokio::{
     sync::{mpsc, watch},
@@ -230,7 +230,7 @@ impl Sender {
     }
 
     /// Builds a request from `first` and other queued messages.
-    fn batch(&mut self, first: &Message) -> RaftExchangeRequest {
+    fn batch(&mut self, first: &Message) -> ExchangeRequest {
         let first = encode_message(first);
         let mut bytes = first.len();
         let mut messages: Vec<Bytes> = vec![first];
@@ -244,7 +244,7 @@ impl Sender {
         }
         let disk_spare_bytes = self.observer.disk_spare_bytes.get().map(|bytes| bytes.load(Ordering::Relaxed));
         let disk_nearly_full = disk_spare_bytes == Some(0);
-        RaftExchangeRequest {
+        ExchangeRequest {
             header: Some(PeerHeader { disk_nearly_full, disk_spare_bytes, ..self.header.clone() }),
             messages,
         }

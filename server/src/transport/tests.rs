@@ -32,7 +32,7 @@ use crate::{
 /// Far longer than anything here takes.
 const TIME_LIMIT: Duration = Duration::from_secs(30);
 
-async fn collector(refuses: bool) -> (String, mpsc::UnboundedReceiver<v1::RaftExchangeRequest>) {
+async fn collector(refuses: bool) -> (String, mpsc::UnboundedReceiver<v1::ExchangeRequest>) {
     let (received, batches) = mpsc::unbounded_channel();
     let peer = if refuses { FakePeer::Remover } else { FakePeer::Collector(received) };
     let server = RaftServer::new(peer).max_decoding_message_size(MAX_MESSAGE_BYTES);

@@ -18,9 +18,7 @@ pub(crate) enum Workload {
     WithoutFlags,
     /// Like `Exchange`, in a round that also states that its values are numbers.
     Numbers,
-    /// The round has a bound and values of a fixed length, as do the next three. The client downloads a round this small.
-    Bounded,
-    /// A plain round, through `exchange`.
+    /// A plain round, through `exchange`. It has a bound and values of a fixed length, as do the next two.
     Plain,
     /// The workers insist on private queries.
     Queries,
@@ -35,7 +33,7 @@ impl Workload {
         match self {
             Self::Exchange | Self::WithoutFlags => spec,
             Self::Numbers => spec.value_type(ValueType::U64),
-            Self::Bounded | Self::Queries | Self::Unread => spec.max_pairs(PAIRS).values_of(VALUE_BYTES),
+            Self::Queries | Self::Unread => spec.max_pairs(PAIRS).values_of(VALUE_BYTES),
             Self::Plain => spec.max_pairs(PAIRS).values_of(VALUE_BYTES).plain(),
             Self::DefaultValues => spec.max_pairs(PAIRS),
         }
@@ -72,15 +70,13 @@ async fn work(client: Client, id: String, worker: usize, part: Pairs, workload: 
     let (spec, name) = (workload.spec(), format!("w{worker}"));
     let uid = match workload {
         Workload::Exchange | Workload::Numbers | Workload::Plain => client.exchange(id, &spec, name, part).await?.uid,
-        Workload::WithoutFlags | Workload::Bounded => {
-            client.wait(client.start_and_publish(id, &spec, name, part).await?.round).await?.uid
-        }
+        Workload::WithoutFlags => client.wait(client.start_and_publish(id, &spec, name, part).await?.round).await?.uid,
         Workload::Queries | Workload::Unread | Workload::DefaultValues => {
             client.wait(client.start_and_publish(id, &spec, name, part).await?.round).without_download().await?.uid
         }
     };
     match workload {
-        Workload::Exchange | Workload::WithoutFlags | Workload::Numbers | Workload::Bounded | Workload::Plain => {
+        Workload::Exchange | Workload::WithoutFlags | Workload::Numbers | Workload::Plain => {
             look_up(&client, uid, worker, Mode::default()).await?;
         }
         Workload::Queries => look_up(&client, uid, worker, Mode::Pir).await?,

@@ -11,7 +11,7 @@ use silhouette_harness::{
 use silhouette_pir::okvs::sorted::Records;
 use silhouette_proto::{
     PlainPairs, chunks_digest,
-    v1::{self, exchange_response::Event as ExchangeEvent, publish_values_response::Event as StreamEvent},
+    v1::{self, publish_values_response::Event as StreamEvent, rounds_exchange_response::Event as ExchangeEvent},
 };
 use tokio::time::timeout;
 use tonic::{Code, Status};
@@ -207,7 +207,7 @@ async fn exchange(
     mut wire: Wire,
     publication: v1::PublishBatchRequest,
 ) -> Result<(v1::PublishBatchResponse, Vec<View>), Failure> {
-    let request = v1::ExchangeRequest { publication: Some(publication), with_table: true };
+    let request = v1::RoundsExchangeRequest { publication: Some(publication), with_table: true };
     let mut events = wire.rounds.exchange(request).await?.into_inner();
     let Some(ExchangeEvent::Published(published)) = events.message().await?.and_then(|first| first.event) else {
         return Err(Failure::Unanswered);

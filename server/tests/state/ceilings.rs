@@ -1,6 +1,6 @@
 //! From cluster version 9 on, each round only has to fit on a node by itself, and is charged for its files.
 
-use silhouette_okvs::ValueLayout;
+use silhouette_okvs::{ValueLayout, sorted};
 use silhouette_server::{
     ids::MemberId,
     state::{
@@ -127,7 +127,7 @@ fn a_sealed_round_is_charged_for_its_files_which_are_unwritten_until_a_majority_
     machine.seal(1, 0).unwrap();
     let round = machine.live_round(uid(1)).unwrap();
     let plan = round.parameters().unwrap().plan(round.spec()).unwrap();
-    let files = plan.encoding_bytes() + plan.hint_bytes();
+    let files = sorted::file_bytes(plan.shape());
     for member in [1, 2] {
         machine.report(1, 0, member, encoded(1));
     }

@@ -2,7 +2,7 @@
 //!
 //! | the call waits at | because | it is sent again |
 //! |---|---|---|
-//! | a client address | the server is busy; a silent one is [left sooner](super::waiting) | once, to the next server |
+//! | a client address | the server is busy; a silent one is [left sooner](super::waiting) | once, to the next server, if there is one |
 //! | a URL | the reverse proxy may have chosen a silent server for this request | on new links, and once to the next server |
 //!
 //! Each repetition needs the [budget](super::pace) of second attempts. It is paid back if a repetition at the same URL wins, which
@@ -97,9 +97,10 @@ impl Network {
                 biased;
                 Some(ended) = repetitions.next() => ended,
                 () = sleep(hedge_delay), if is_url || used.len() == 1 => {
-                    if !first.is_slow(before, begun) && self.pace.take_attempt() {
+                    let link = self.link_after(&used, call, may_move);
+                    // On the same link, a repetition would only give a busy server more to do.
+                    if !Arc::ptr_eq(&link, first) && !first.is_slow(before, begun) && self.pace.take_attempt() {
                         tracing::debug!(call = call.what, "the answer is overdue, so the request is sent again");
-                        let link = self.link_after(&used, call, may_move);
                         let request = link.connect(&self.settings).await.map(&mut ask);
                         used.push(Arc::clone(&link));
                         repetitions.push(async move {

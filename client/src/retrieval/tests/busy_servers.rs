@@ -43,8 +43,8 @@ async fn a_server_that_answers_only_health_checks_is_asked_last_for_a_while() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_wait_for_busy_servers_and_only_three_of_twenty_are_sent_twice() {
-    for endpoints in [One, Three, Balancer, Url, TwoUrls] {
+async fn calls_wait_for_busy_servers_and_only_three_of_twenty_are_sent_to_another() {
+    for (endpoints, repeated) in [(One, 0), (Three, 3), (Balancer, 0), (Url, 3), (TwoUrls, 3)] {
         let scenario = Scenario::start();
         let reader = scenario.reader(endpoints);
         scenario.nodes.iter().for_each(|node| node.hold(Some("GetShape")));
@@ -54,7 +54,7 @@ async fn calls_wait_for_busy_servers_and_only_three_of_twenty_are_sent_twice() {
         };
         let (lists, ()) = join(join_all((0..20).map(|_| reader.newest())), release).await;
         assert!(lists.iter().all(Result::is_ok), "{endpoints:?}: {lists:?}");
-        assert_eq!(scenario.count("GetShape").iter().sum::<usize>(), 20 + 3, "{endpoints:?}");
+        assert_eq!(scenario.count("GetShape").iter().sum::<usize>(), 20 + repeated, "{endpoints:?}");
     }
 }
 
@@ -70,17 +70,17 @@ async fn a_call_that_later_ones_overtake_is_retried_although_data_keeps_arriving
             join_all((0..4).map(|_| reader.newest())).await;
         }
     };
-    // After the first check's query: the first attempt, the one from the budget, and a retry.
+    // After the first check's query: the first attempt, and a retry.
     let retry = async {
         select! {
             biased;
-            () = node.has_received(1 + 3) => {}
+            () = node.has_received(1 + 2) => {}
             _ = join(check(&reader), keep_asking) => {}
         }
     };
     let trace = scenario.trace(retry).await;
     assert_eq!(
         trace.split(", ").filter(|call| call.ends_with("Query")).collect::<Vec<_>>(),
-        ["120 a Query", "1687 a Query", "5817 a Query"]
+        ["120 a Query", "5817 a Query"]
     );
 }

@@ -3,7 +3,7 @@
 //! Members agree only on the sorted file, so no other member confirms the result, and a wrong hint would make keys read as absent.
 //! A trial query alone would miss a small error. So the table and the hint are derived twice and compared, and then queried.
 
-use std::{num::NonZeroUsize, sync::Arc};
+use std::{num::NonZeroUsize, panic::resume_unwind, sync::Arc, thread};
 
 use bytes::Bytes;
 use silhouette_pir::{
@@ -68,28 +68,33 @@ impl Loader {
     }
 }
 
+/// The solution of a sorted round, and the table and hint that were made of it.
+type Derivation = (okvs::Encoding, LoadedRound);
+
 /// Checks the file of a sorted round, and returns the round and its table.
 fn solve(held: &HeldRound, plan: &Plan, file: Bytes) -> Result<(LoadedRound, Arc<LoadedRound>), SolverError> {
     let files = held.files;
     let round = LoadedRound::read(held.uid, &held.format(), (file, files.encoding), (None, files.hint), ONE_THREAD)?;
-    let solution = derive_twice(|| derive(held.uid, plan, round.content()))?;
+    let derive = || derive(held.uid, plan, round.content());
+    // Readers are waiting, so the two derivations run side by side.
+    let (first, second) = thread::scope(|scope| {
+        let second = scope.spawn(derive);
+        (derive(), second.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    });
+    let solution = check(first?, second?)?;
     Ok((round, Arc::new(solution)))
 }
 
-fn derive(uid: RoundUid, plan: &Plan, file: &[u8]) -> Result<(okvs::Encoding, LoadedRound), SolverError> {
+fn derive(uid: RoundUid, plan: &Plan, file: &[u8]) -> Result<Derivation, SolverError> {
     let encoding = sorted::solve(file, |encoding| plan.accepts(encoding, ONE_THREAD))?;
     let table = LoadedRound::make(uid, plan, &encoding, ONE_THREAD)?;
     Ok((encoding, table))
 }
 
 /// Returns a table if two derivations give the same bytes, and it answers a query correctly.
-fn derive_twice(
-    mut derive: impl FnMut() -> Result<(okvs::Encoding, LoadedRound), SolverError>,
-) -> Result<LoadedRound, SolverError> {
+fn check((encoding, solution): Derivation, (_, other): Derivation) -> Result<LoadedRound, SolverError> {
     let digests = |table: &LoadedRound| (table.files(), table.content_digest());
-    let first = digests(&derive()?.1);
-    let (encoding, solution) = derive()?;
-    let table = solution.table().filter(|_| digests(&solution) == first).ok_or(SolverError::Miscomputed)?;
+    let table = solution.table().filter(|_| digests(&solution) == digests(&other)).ok_or(SolverError::Miscomputed)?;
     let hint = Hint::from_bytes(&table.shape.plan, &solution.hint()).map_err(|_| SolverError::Miscomputed)?;
     let client = Client::new(table.shape.plan, table.shape.parameters, hint)?;
     if client.reads_every_column(&table.database, &encoding)? { Ok(solution) } else { Err(SolverError::Miscomputed) }
@@ -117,7 +122,7 @@ mod tests {
     }
 
     /// A derivation whose hint was altered before its digest was taken.
-    fn derive_wrongly(alter: fn(&mut [u8])) -> Result<(okvs::Encoding, LoadedRound), SolverError> {
+    fn derive_wrongly(alter: fn(&mut [u8])) -> Result<Derivation, SolverError> {
         let (encoding, sound) = derive(UID, &plan(), &file())?;
         let mut hint = sound.hint().to_vec();
         alter(&mut hint);
@@ -143,20 +148,18 @@ mod tests {
     }
 
     #[test]
-    fn a_low_bit_that_differs_in_either_derivation_is_noticed() {
-        for wrong in [1, 2] {
-            let mut count = 0;
-            let result = derive_twice(|| {
-                count += 1;
-                if count == wrong { derive_wrongly(|hint| hint[0] ^= 1) } else { derive(UID, &plan(), &file()) }
-            });
-            assert!(matches!(result, Err(SolverError::Miscomputed)));
-        }
+    fn a_low_bit_that_differs_in_either_derivation_is_noticed() -> Result<(), SolverError> {
+        let (sound, wrong) = (|| derive(UID, &plan(), &file()), || derive_wrongly(|hint| hint[0] ^= 1));
+        assert!(matches!(check(sound()?, wrong()?), Err(SolverError::Miscomputed)));
+        assert!(matches!(check(wrong()?, sound()?), Err(SolverError::Miscomputed)));
+        Ok(())
     }
 
     #[test]
-    fn the_same_gross_error_in_both_derivations_is_noticed() {
-        assert!(matches!(derive_twice(|| derive_wrongly(|hint| hint.fill(0))), Err(SolverError::Miscomputed)));
+    fn the_same_gross_error_in_both_derivations_is_noticed() -> Result<(), SolverError> {
+        let wrong = || derive_wrongly(|hint| hint.fill(0));
+        assert!(matches!(check(wrong()?, wrong()?), Err(SolverError::Miscomputed)));
+        Ok(())
     }
 
     #[test]

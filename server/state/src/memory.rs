@@ -138,14 +138,14 @@ pub fn loading_bytes(plan: &Plan, threads: u32) -> u64 {
     served_bytes(plan).saturating_add(hint_working_bytes(plan, threads))
 }
 
-/// Memory that a sorted table takes while it is solved and checked, on one thread: its file, an index of its equations, and whatever
-/// loading a table takes. A trial query needs the hint again, in whole words.
+/// Memory that a sorted table takes while it is solved and checked. Besides its file, each of two derivations needs an index of the
+/// equations, and whatever loading a table takes. A trial query then needs the hint again, in whole words.
 pub fn solving_bytes(plan: &Plan) -> u64 {
     const INDEX_BYTES: u64 = 40;
     let shape = plan.shape();
     let index = u64::from(shape.shards()) * u64::from(shape.shard_capacity()) * INDEX_BYTES;
-    let working = (index + encoding_memory_bytes(shape, 1)).max(2 * plan.hint_bytes());
-    sorted::file_bytes(shape) + loading_bytes(plan, 1) + working
+    let working = (index + encoding_memory_bytes(shape, 1)).max(plan.hint_bytes());
+    sorted::file_bytes(shape) + 2 * (loading_bytes(plan, 1) + working)
 }
 
 /// The bytes of memory that a member needs for a sealed round.

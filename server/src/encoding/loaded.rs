@@ -68,10 +68,15 @@ impl LoadedRound {
 
     /// Holds the encoding of a plain round.
     pub(super) fn plain(uid: RoundUid, encoding_file: Bytes) -> Self {
+        let digest = okvs::file_hasher().update(&encoding_file).finalize();
+        Self::without_hint(uid, Content::Plain(encoding_file), digest)
+    }
+
+    fn without_hint(uid: RoundUid, content: Content, encoding_digest: blake3::Hash) -> Self {
         Self {
             uid,
-            encoding_digest: Digest(*okvs::file_hasher().update(&encoding_file).finalize().as_bytes()),
-            content: Content::Plain(encoding_file),
+            encoding_digest: Digest(encoding_digest.into()),
+            content,
             hint: Bytes::new(),
             hint_digest: Digest(hint_digest(&[])),
             content_digest: OnceLock::new(),
@@ -84,9 +89,13 @@ impl LoadedRound {
         if file.len() as u64 != okvs::sorted::file_bytes(plan.shape()) {
             return Err(MismatchError::Shape);
         }
-        let records = Arc::new(Self::plain(uid, file.slice(..okvs::sorted::records_bytes(plan.shape()) as usize)));
-        let table = SortedTable { plan: *plan, file: file.clone(), records, solution: None };
-        Ok(Self { content: Content::Sorted(Box::new(table)), ..Self::plain(uid, file) })
+        let (records, mut hasher) =
+            (file.slice(..okvs::sorted::records_bytes(plan.shape()) as usize), okvs::file_hasher());
+        let records_digest = hasher.update(&records).finalize();
+        let digest = hasher.update(&file[records.len()..]).finalize();
+        let records = Arc::new(Self::without_hint(uid, Content::Plain(records), records_digest));
+        let table = SortedTable { plan: *plan, file, records, solution: None };
+        Ok(Self::without_hint(uid, Content::Sorted(Box::new(table)), digest))
     }
 
     /// The same sorted round, with the table that was solved from it.

@@ -329,7 +329,7 @@ impl Client {
         K: Into<Vec<u8>>,
         V: Into<Vec<u8>>,
     {
-        Exchange::new(self.clone(), self.start_and_publish(id, spec, worker, pairs))
+        Exchange::new(self.start_and_publish(id, spec, worker, pairs))
     }
 
     /// Waits until a round is Ready, which means that its values can be looked up. A small round is downloaded in the same call, so that

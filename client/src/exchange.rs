@@ -7,19 +7,18 @@ use std::{
     time::Duration,
 };
 
-use crate::{Client, Error, Progress, Publish, Published, Round, Wait, publish::BatchCall, request::with_request_id};
+use crate::{Error, Progress, Publish, Published, Round, Wait, publish::BatchCall, request::with_request_id};
 
 /// Publishes one worker's pairs and waits for the round; made by [`Client::exchange`], started by `.await`.
 #[must_use = "it publishes when it is awaited"]
 pub struct Exchange<'a> {
-    client: Client,
     publish: Publish<'a>,
     time_limit: Option<Duration>,
 }
 
 impl<'a> Exchange<'a> {
-    pub(crate) const fn new(client: Client, publish: Publish<'a>) -> Self {
-        Self { client, publish, time_limit: None }
+    pub(crate) const fn new(publish: Publish<'a>) -> Self {
+        Self { publish, time_limit: None }
     }
 
     /// Sets a [timeout](Wait::timeout) for the wait, which begins once the pairs are published.
@@ -39,10 +38,10 @@ impl<'a> Exchange<'a> {
     /// # Errors
     /// Those of [`Client::start_round`] and [`Client::publish`].
     pub async fn publish<'w>(self) -> Result<(Published, Wait<'w>), Error> {
-        self.publish.check_worker()?;
-        let call = BatchCall::Exchange { with_table: self.client.brings_tables() };
+        let client = self.publish.client.clone();
+        let call = BatchCall::Exchange { with_table: client.brings_tables() };
         let (published, stream) = with_request_id(self.publish.run(call)).await?;
-        let wait = Wait::new(&self.client, published.round, stream);
+        let wait = Wait::new(&client, published.round, stream);
         Ok((published, self.time_limit.into_iter().fold(wait, Wait::timeout)))
     }
 }

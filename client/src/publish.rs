@@ -40,7 +40,7 @@ pub struct Published {
 /// Publishes one worker's pairs; made by [`Client::publish`](crate::Client::publish), started by `.await`.
 #[must_use = "it publishes when it is awaited"]
 pub struct Publish<'a> {
-    client: Client,
+    pub(crate) client: Client,
     destination: Destination,
     worker: String,
     chunks: Chunks,
@@ -85,7 +85,7 @@ impl<'a> Publish<'a> {
     }
 
     /// Fails if the round would be started for other workers. A mistyped name would otherwise leave a round behind that takes the id.
-    pub(crate) fn check_worker(&self) -> Result<(), Error> {
+    fn check_worker(&self) -> Result<(), Error> {
         match &self.destination {
             Destination::Start(id, RoundSpec { workers: Workers::Named(names), .. })
                 if !names.contains(&self.worker) =>
@@ -99,6 +99,7 @@ impl<'a> Publish<'a> {
 
     /// Publishes the pairs. If that took an `Exchange`, returns its stream too.
     pub(crate) async fn run(mut self, call: BatchCall) -> Result<(Published, Option<OpenStream>), Error> {
+        self.check_worker()?;
         let network = Arc::clone(&self.client.network);
         let (pairs, total) = (self.chunks.pairs(), self.chunks.bytes_before(self.chunks.len()));
         (self.observe)(Progress { done: 0, total });

@@ -68,7 +68,8 @@ impl Work {
     /// a list of pairs for each worker.
     async fn compare(self, program: &Path, name: &str, most: f64) -> Result<(Row, f64)> {
         let (cluster, etcd) = (cluster(NODES).await?, Etcd::start(program).await?);
-        let (workers, wire) = (Workers::of(&cluster, self.workers)?.with(self.options), cluster.node(0).wire()?);
+        let workers = Workers::of(&cluster, self.workers)?.with(self.options).exchanging();
+        let wire = cluster.node(0).wire()?;
         let (members, to_ready) = (live_members(&cluster).await?, RefCell::new(Vec::new()));
         let ours = async |turn| {
             let round = workers.publish(&format!("round-{turn}"), self.pairs, VALUE_BYTES).await?;

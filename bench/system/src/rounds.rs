@@ -69,6 +69,7 @@ pub(crate) fn parts(workers: usize, pairs: u64, value_bytes: u32) -> Vec<Vec<(Ve
 pub(crate) struct Workers {
     clients: Vec<Client>,
     options: Options,
+    first_exchanges: bool,
 }
 
 /// What a round states besides its workers.
@@ -95,12 +96,21 @@ impl Workers {
     pub(crate) fn of(cluster: &Cluster, count: usize) -> Result<Self> {
         let client = || cluster.client_builder().timeout(TIME_LIMIT).attempt_timeout(TIME_LIMIT).build();
         let clients: Vec<_> = (0..count.min(CLIENTS)).map(|_| client()).collect::<Result<_, _>>()?;
-        Ok(Self { clients: clients.into_iter().cycle().take(count).collect(), options: Options::FullHint })
+        Ok(Self {
+            clients: clients.into_iter().cycle().take(count).collect(),
+            options: Options::FullHint,
+            first_exchanges: false,
+        })
     }
 
     /// The same workers, whose rounds have other options than a full hint.
     pub(crate) fn with(self, options: Options) -> Self {
         Self { options, ..self }
+    }
+
+    /// The same workers, of which the first publishes and waits with `exchange`. The last release has no such call.
+    pub(crate) fn exchanging(self) -> Self {
+        Self { first_exchanges: true, ..self }
     }
 
     fn spec(&self, pairs: u64, value_bytes: u32) -> RoundSpec {
@@ -118,18 +128,20 @@ impl Workers {
     }
 
     /// Publishes a round of this many pairs, each worker its part, and lets the first worker wait until it is Ready. That
-    /// worker also gets the table of a small round. The pairs are made before the clock starts. Workers that share clients have the round started for them.
+    /// worker also gets the table of a small round. The pairs are made before the clock starts. Workers that share clients
+    /// have the round started for them.
     pub(crate) async fn publish(&self, id: &str, pairs: u64, value_bytes: u32) -> Result<ReadyRound> {
         let (parts, spec) = (parts(self.clients.len(), pairs, value_bytes), self.spec(pairs, value_bytes));
         let begun = Instant::now();
         let started = if parts.len() > CLIENTS { Some(self.open(id, pairs, value_bytes).await?) } else { None };
         let publications = self.clients.iter().cloned().zip(parts).enumerate().map(|(number, (client, part))| {
             let (id, spec, worker) = (id.to_owned(), spec.clone(), format!("w{number}"));
+            let exchanges = number == 0 && self.first_exchanges;
             // On a task each: workers do not share a processor.
             tokio::spawn(async move {
                 let published = match started {
                     Some(uid) => client.publish(uid, worker, part).await?,
-                    None if number == 0 => return Ok(client.exchange(id, &spec, worker, part).publish().await?.1),
+                    None if exchanges => return Ok(client.exchange(id, &spec, worker, part).publish().await?.1),
                     None => client.start_and_publish(id, &spec, worker, part).await?,
                 };
                 anyhow::Ok(client.wait(published.round))

@@ -47,7 +47,7 @@ async fn neither_the_file_nor_the_download_shows_the_number_of_pairs() -> Result
         cluster.node(0).wire()?.destroyed_by(&uid.to_string(), &members).await?;
     }
     let lengths = file_lengths(cluster.node(0))?;
-    ensure!(lengths == [*lengths.first().context("there is no file")?; 3], "{lengths:?}");
+    ensure!(lengths == [*lengths.first().context("no node has stored the round")?; 3], "{lengths:?}");
     ensure!(received.len() == 1 && !received.contains(&0), "{received:?}");
     cluster.passed();
     Ok(())

@@ -117,7 +117,10 @@ async fn a_watch_brings_a_table_only_to_those_who_may_download_it() -> Result<()
         let request = v1::WatchRoundRequest { round_uid: uid.to_string(), with_table: true, ..Default::default() };
         let request = with_token(request, &token(&cluster, &certificates, &["--role", role]).await?)?;
         let mut changes = anonymous(&cluster, &certificates, 0)?.rounds.watch_round(request).await?.into_inner();
-        ensure!(changes.message().await?.context("there is no event")?.table.is_some() == gets_table, "{role}");
+        ensure!(
+            changes.message().await?.context("the watch ended without an event")?.table.is_some() == gets_table,
+            "{role}"
+        );
     }
     cluster.passed();
     Ok(())

@@ -25,7 +25,7 @@ pub(super) struct FoundRound {
     pub(super) held: Arc<HeldRound>,
 }
 
-/// Finds a Ready round that this node holds. Only if there is none does it wait for the state's lock, to find out why.
+/// Finds a Ready round that this node holds. It waits for the state's lock only to explain why a round is missing.
 pub(super) async fn find_held(member: &Member, caller: &Caller, name: &RoundName) -> Result<FoundRound, ApiError> {
     if let Some(ready) =
         member.consensus.ready_round(name).filter(|ready| caller.may_look_up(&ready.id, ready.is_for_list))

@@ -1,4 +1,4 @@
-//! The encoding of a small round, for the event that tells a waiting worker that the round is Ready.
+//! Attaches the encoding of a small round to the event that announces it as Ready, which saves the worker a download.
 
 use std::slice;
 

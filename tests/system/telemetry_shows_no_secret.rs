@@ -17,6 +17,9 @@ use tonic::Status;
 /// Queries are searched for in pieces of this many bytes, which are too long to appear by chance.
 const QUERY_WINDOW: usize = 24;
 
+/// The exit code of a status that reports a problem.
+const UNHEALTHY: i32 = 5;
+
 /// Output of the run: a log, a page of metrics, a bundle.
 struct Source {
     name: String,
@@ -162,7 +165,9 @@ async fn command(cluster: &Cluster, run: &mut Run, pairs: &Pairs) -> Result<()> 
         ("too late", &["--debug", "round", "publish", "hushed", "--worker", "late", "--from", "-"], lines.as_str()),
     ] {
         let outcome = control.run_with_input(arguments, input).await?;
-        ensure!((outcome.code == 0) == (name != "too late"), "{name} ended with {}: {}", outcome.code, outcome.stderr);
+        // Nodes that log this much can be late with a heartbeat, which the status rightly reports.
+        let has_worked = outcome.code == 0 || (name == "status" && outcome.code == UNHEALTHY);
+        ensure!(has_worked == (name != "too late"), "{name} ended with {}: {}", outcome.code, outcome.stderr);
         run.reported.push(Source::new(format!("silhouettectl {name}: standard error"), outcome.stderr));
         if !name.starts_with("get") {
             run.reported.push(Source::new(format!("silhouettectl {name}: standard output"), outcome.stdout));

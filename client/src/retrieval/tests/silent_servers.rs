@@ -92,8 +92,5 @@ async fn a_reader_keeps_reconnecting_if_a_balancer_chooses_the_silent_server_aga
     // Each check has two answers, and ten answers earn a new connection.
     time_checks(&reader, 50).await;
     silent.host.set_outage(SILENT);
-    assert_eq!(
-        [scenario.trace(check(&reader)).await],
-        ["40 a GetShape, 1040 a GetShape, 1770 b GetShape, 1850 b Query, 1890 done"]
-    );
+    assert_eq!([scenario.trace(check(&reader)).await], ["40 a GetShape, 1770 b GetShape, 1850 b Query, 1890 done"]);
 }

@@ -1,11 +1,16 @@
 //! The traffic that the README and the guide give for some flags is what a real client needs with those flags.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, Result, bail, ensure};
 use silhouette_harness::{SlowLink, cluster::Cluster, configuration::Configuration, control::Control};
 use silhouette_tests::documentation::page::Page;
 
 /// A figure has two digits, so 1.0 stands for up to 1.05.
 const ROUNDING: f64 = 0.05;
+
+/// How often a lookup is made before the test gives up on seeing one that repeats no call.
+const TRIES: usize = 5;
 
 /// A number of keys, and further flags of `round get`.
 type Lookup = (u32, &'static [&'static str]);
@@ -21,6 +26,11 @@ fn rows(page: &str, table: &str) -> Result<Vec<Vec<String>>> {
     Ok(table.lines().take_while(|line| line.starts_with('|')).skip(2).map(cells).collect())
 }
 
+/// An unoptimised node on a busy machine would otherwise refuse some queries, which the client then sends again.
+async fn patient_node() -> Result<Cluster> {
+    Cluster::of(1, Configuration::short_times().time("retrieval.waiting_time", Duration::from_mins(10))).await
+}
+
 /// Starts a round with the flags that a cell shows as code. Its bound decides the traffic, so a single pair is enough.
 async fn publish(control: &Control, round: &str, cell: &str) -> Result<()> {
     let flags = cell.split('`').skip(1).step_by(2).flat_map(str::split_whitespace);
@@ -33,27 +43,38 @@ async fn publish(control: &Control, round: &str, cell: &str) -> Result<()> {
     control.run(&["round", "wait", round]).await?.succeeded()
 }
 
-/// Compares a figure with all bytes that a new client sends and receives for this many keys.
+/// All bytes that a new client sends and receives for this many keys, if no answer is so late that it repeats a call.
+async fn count_traffic(cluster: &Cluster, round: &str, (keys, flags): Lookup) -> Result<u64> {
+    let input: String = (0..keys).map(|key| key.to_string() + "\n").collect();
+    let get = [&["--debug", "round", "get", round, "--from=-", "--no-discovery"], flags].concat();
+    for _ in 0..TRIES {
+        let link = SlowLink::new(SlowLink::UNLIMITED);
+        let reader = Control::new(vec![link.to(cluster.node(0).addresses().client).await?]);
+        let outcome = reader.run_with_input(&get, &input).await?;
+        ensure!(outcome.stdout.contains("12345678"), "{outcome:?}");
+        if !outcome.stderr.contains("attempt failed") {
+            return Ok(link.bytes_sent() + link.bytes_received());
+        }
+        eprintln!("{keys} keys in {round}: {}", outcome.stderr);
+    }
+    bail!("each lookup of {keys} keys has repeated a call")
+}
+
+/// Compares a figure with the traffic of a lookup.
 async fn expect_traffic(cluster: &Cluster, round: &str, (keys, flags): Lookup, figure: &str) -> Result<()> {
     let published = match figure.split_once(' ') {
         Some((number, "KB")) => number.parse::<f64>()? * 1e3,
         Some((number, "MB")) => number.parse::<f64>()? * 1e6,
         _ => bail!("{figure:?} is not a number of bytes"),
     };
-    let link = SlowLink::new(SlowLink::UNLIMITED);
-    let reader = Control::new(vec![link.to(cluster.node(0).addresses().client).await?]);
-    let input: String = (0..keys).map(|key| key.to_string() + "\n").collect();
-    let get = [&["round", "get", round, "--from=-", "--no-discovery"], flags].concat();
-    let outcome = reader.run_with_input(&get, &input).await?;
-    ensure!(outcome.stdout.contains("12345678"), "{outcome:?}");
-    let counted = (link.bytes_sent() + link.bytes_received()) as f64;
+    let counted = count_traffic(cluster, round, (keys, flags)).await? as f64;
     ensure!((counted / published - 1.0).abs() <= ROUNDING, "{keys} keys take {counted} bytes, not {figure}");
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_first_lookup_takes_the_traffic_that_the_readme_gives() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let cluster = patient_node().await?;
     let figures = rows("README.md", "figures")?;
     let [library, command_line, ..] = &figures[..] else { bail!("the first lookups are missing: {figures:?}") };
     // A million values of 8 bytes get this table without flags; see the system test `the_layout_follows_the_content`.
@@ -66,7 +87,7 @@ async fn a_first_lookup_takes_the_traffic_that_the_readme_gives() -> Result<()> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_flag_saves_the_traffic_that_the_guide_promises() -> Result<()> {
-    let cluster = Cluster::of(1, Configuration::short_times()).await?;
+    let cluster = patient_node().await?;
     let tunings = rows("docs/guides/rounds.md", "tunings")?;
     assert_eq!(tunings.len(), 4);
     for (number, row) in tunings.iter().enumerate() {

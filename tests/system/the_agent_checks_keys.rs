@@ -234,7 +234,9 @@ async fn checks_fail_while_their_queries_get_no_answer_and_a_copy_beside_them_do
     calls.release_queries();
     let checked = eventually("checks succeed", async || Ok(agent.check("blocklist", &["phishing.example"]).await??));
     assert_eq!(checked.await?.verdicts, [phishing(1)]);
-    assert_eq!(agent.log()?.matches("checks are failing").count(), 1, "{}", agent.log()?);
+    // On a slow machine, both reasons occur, and each is logged.
+    let log = agent.log()?;
+    ensure!((1..=2).contains(&log.matches("checks are failing").count()), "{log}");
     provider.cluster.passed();
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::{
 
 use crate::{Error, Progress, Publish, Published, Round, Wait, publish::BatchCall, request::with_request_id};
 
-/// Publishes one worker's pairs and waits for the round; made by [`Client::exchange`], started by `.await`.
+/// Publishes one worker's pairs and waits for the round; made by [`Client::exchange`](crate::Client::exchange), started by `.await`.
 #[must_use = "it publishes when it is awaited"]
 pub struct Exchange<'a> {
     publish: Publish<'a>,
@@ -36,7 +36,7 @@ impl<'a> Exchange<'a> {
     /// wait's callbacks. Await or drop the wait soon, since a table that is not read takes up room in the connection.
     ///
     /// # Errors
-    /// Those of [`Client::start_round`] and [`Client::publish`].
+    /// Those of [`Client::start_round`](crate::Client::start_round) and [`Client::publish`](crate::Client::publish).
     pub async fn publish<'w>(self) -> Result<(Published, Wait<'w>), Error> {
         let client = self.publish.client.clone();
         let call = BatchCall::Exchange { with_table: client.brings_tables() };

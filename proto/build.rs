@@ -2,12 +2,22 @@
 
 use std::{env, error::Error, fs, path::PathBuf};
 
-const FILES: [&str; 5] = [
+const FILES: [&str; 6] = [
     "silhouette/v1/rounds.proto",
+    "silhouette/v1/runs.proto",
     "silhouette/v1/retrieval.proto",
     "silhouette/v1/lists.proto",
     "silhouette/v1/cluster.proto",
     "silhouette/v1/raft.proto",
+];
+
+/// These would make every message of a stream as large as its rare last one.
+const BOXED_FIELDS: [&str; 5] = [
+    "StartRoundRequest.step",
+    "RoundsExchangeResponse.event.change",
+    "RoundsExchangeResponse.event.step",
+    "WatchRoundResponse.table",
+    "Step.table",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -18,6 +28,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(out.join("silhouette.bin"), compiler.encode_file_descriptor_set())?;
     let grpc = cfg!(feature = "grpc");
     let generator = tonic_prost_build::configure().build_client(grpc).build_server(grpc);
-    let generator = generator.boxed("RoundsExchangeResponse.event.change").boxed("WatchRoundResponse.table");
+    let generator = BOXED_FIELDS.into_iter().fold(generator, tonic_prost_build::Builder::boxed);
     Ok(generator.bytes(".").codec_path("crate::SmallBufferCodec").compile_fds(compiler.file_descriptor_set())?)
 }

@@ -38,6 +38,24 @@ impl FromStr for RoundUid {
     }
 }
 
+/// Unique id of a run. A worker saves it with each step, so that it never continues in a later run with the same name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RunUid(RoundUid);
+
+impl fmt::Display for RunUid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl FromStr for RunUid {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self, Error> {
+        text.parse().map(Self).map_err(|_| Error::InvalidArgument("a run uid is 32 hexadecimal digits".to_owned()))
+    }
+}
+
 /// Identifies a round in a call, by the id that its users gave it or by its uid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -51,6 +51,8 @@
 //! # }
 //! ```
 //!
+//! For a computation of many rounds, [join a run](Client::join_run).
+//!
 //! # Retries
 //! A [`Client`] starts with a few endpoints of a cluster and discovers the other members. It retries each call, at
 //! other nodes if necessary, until a node answers it, a node refuses it for good, or it has made no progress for [the
@@ -92,9 +94,11 @@ mod request;
 mod request_id;
 mod retrieval;
 mod rounds;
+mod run;
 mod series;
 #[cfg(test)]
 mod simulation;
+mod subscription;
 mod wait;
 mod watch;
 
@@ -105,7 +109,7 @@ pub use cluster::{
 };
 pub use error::Error;
 pub use exchange::Exchange;
-pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid};
+pub use identifier::{ClusterId, Digest, MemberId, RoundName, RoundUid, RunUid};
 pub use network::{Address, Agreement, Progress};
 pub use publish::{Publish, Published};
 pub use refusal::Refusal;
@@ -115,6 +119,10 @@ pub use rounds::{
     AbsentKeys, Downloads, EncodingStatus, MemberRound, OnConflict, OnDeadline, Phase, Plaintext, Round, RoundOption,
     RoundSpec, ValueLength, ValueType, WorkerProgress, Workers,
 };
+pub use run::{
+    Attendance, PublishedStep, Run, RunChange, RunEnd, RunSpec, RunState, RunStatus, RunWatch, RunWorker, Step,
+    StepCall, StepPublication,
+};
 #[doc(hidden)]
 pub use series::ProbeHistory;
 pub use series::{
@@ -123,6 +131,6 @@ pub use series::{
     UnhashedContent,
 };
 pub use silhouette_proto::Reason;
-pub use silhouette_proto::{ElementType, RowType, RowTypeError};
+pub use silhouette_proto::{ArrayType, ArrayTypeError, ElementType, RowType, RowTypeError};
 pub use wait::Wait;
 pub use watch::{Revision, RoundChange, Watch};

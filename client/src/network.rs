@@ -32,7 +32,7 @@ pub use settings::Agreement;
 pub(crate) use settings::Settings;
 use silhouette_proto::v1::{
     Configuration, ListMembersRequest, MemberState, cluster_client::ClusterClient, retrieval_client::RetrievalClient,
-    rounds_client::RoundsClient,
+    rounds_client::RoundsClient, runs_client::RunsClient,
 };
 #[cfg(not(test))]
 pub(crate) use silhouette_tls::Dialer;
@@ -390,6 +390,11 @@ impl Network {
 /// The service `Rounds` over a connection.
 pub(crate) fn rounds(connection: Connection) -> RoundsClient<Connection> {
     RoundsClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES)
+}
+
+/// The service `Runs` over a connection.
+pub(crate) fn runs(connection: Connection) -> RunsClient<Connection> {
+    RunsClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES)
 }
 
 /// The service `Retrieval` over a connection.

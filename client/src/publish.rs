@@ -10,9 +10,12 @@ use std::{
     sync::Arc,
 };
 
+use bytes::Bytes;
 pub(crate) use chunks::Chunks;
 use futures_util::TryFutureExt as _;
-use silhouette_proto::v1::{self, EncodedBatch, PublishBatchRequest, RoundsExchangeRequest, encoded_batch};
+use silhouette_proto::v1::{
+    self, EncodedBatch, PublishBatchRequest, RoundsExchangeRequest, StartRoundRequest, encoded_batch,
+};
 use stream::Upload;
 use tonic::Code;
 
@@ -22,7 +25,7 @@ use crate::{
     request,
     request::with_request_id,
     rounds::read_uid,
-    watch::OpenStream,
+    subscription::ExchangeStream,
 };
 
 /// The result of a publication.
@@ -44,6 +47,9 @@ pub struct Publish<'a> {
     destination: Destination,
     worker: String,
     chunks: Chunks,
+    /// Set if the round that it starts is the step of a run.
+    step: Option<v1::StepName>,
+    note: Bytes,
     observe: Box<dyn FnMut(Progress) + Send + 'a>,
 }
 
@@ -70,12 +76,17 @@ struct Receipt {
     round: RoundUid,
     published: v1::Published,
     /// The rest of its `Exchange`.
-    stream: Option<OpenStream>,
+    stream: Option<ExchangeStream>,
 }
 
 impl<'a> Publish<'a> {
     pub(crate) fn new(client: Client, destination: Destination, worker: String, chunks: Chunks) -> Self {
-        Self { client, destination, worker, chunks, observe: Box::new(|_| ()) }
+        Self { client, destination, worker, chunks, step: None, note: Bytes::new(), observe: Box::new(|_| ()) }
+    }
+
+    /// Makes it the publication of a run's step.
+    pub(crate) fn for_step(self, step: v1::StepName, note: Bytes) -> Self {
+        Self { step: Some(step), note, ..self }
     }
 
     /// Sets a callback for progress, in bytes of pairs that are durable.
@@ -98,10 +109,10 @@ impl<'a> Publish<'a> {
     }
 
     /// Publishes the pairs. If that took an `Exchange`, returns its stream too.
-    pub(crate) async fn run(mut self, call: BatchCall) -> Result<(Published, Option<OpenStream>), Error> {
+    pub(crate) async fn run(mut self, call: BatchCall) -> Result<(Published, Option<ExchangeStream>), Error> {
         self.check_worker()?;
         let network = Arc::clone(&self.client.network);
-        let (pairs, total) = (self.chunks.pairs(), self.chunks.bytes_before(self.chunks.len()));
+        let (pairs, total) = (self.chunks.pairs(), self.chunks.bytes());
         (self.observe)(Progress { done: 0, total });
         let mut attempts = RetryingCall::anywhere(&network, Call::changes("publishing"), network.settings().timeout);
         network.find_leader().await;
@@ -113,7 +124,7 @@ impl<'a> Publish<'a> {
             } else {
                 // Boxed, so that the future of a small publication stays small.
                 let round = Box::pin(self.round(&mut attempts)).await?;
-                let upload = Upload::new(network, round, self.worker.clone(), id, self.chunks);
+                let upload = Upload::new(network, round, self.worker.clone(), self.note, id, self.chunks);
                 let published = Box::pin(upload.run(attempts.into_upload(), &mut self.observe)).await?;
                 Receipt { round, published, stream: None }
             };
@@ -138,20 +149,23 @@ impl<'a> Publish<'a> {
         let batch = EncodedBatch {
             round: Some(match &self.destination {
                 Destination::Round(uid) => encoded_batch::Round::RoundUid(uid.to_string()),
-                Destination::Start(id, spec) => {
-                    encoded_batch::Round::Start(self.client.start_request(id.clone(), spec)?)
-                }
+                Destination::Start(id, spec) => encoded_batch::Round::Start(self.start_request(id, spec)?),
             }),
             upload_id: id.to_vec().into(),
             chunk: self.chunks.encoded(0).unwrap_or_default().chunk,
             chunks_digest: self.chunks.chunks_digest(),
         };
-        let request = PublishBatchRequest { worker: self.worker.clone(), encoded: Some(batch), ..Default::default() };
+        let request = PublishBatchRequest {
+            worker: self.worker.clone(),
+            encoded: Some(batch),
+            note: self.note.clone(),
+            ..Default::default()
+        };
         let Some((link, connection)) = attempts.try_to_connect().await? else { return Ok(None) };
         let sending = async {
             if let BatchCall::Exchange { with_table } = call {
                 let request = RoundsExchangeRequest { publication: Some(request.clone()), with_table };
-                match OpenStream::exchange(&link, connection.clone(), request).await {
+                match ExchangeStream::open(&link, connection.clone(), request).await {
                     // The node has not been upgraded yet.
                     Err(status) if status.code() == Code::Unimplemented => {}
                     outcome => return outcome.map(|(response, stream)| (response, Some(stream))),
@@ -173,11 +187,18 @@ impl<'a> Publish<'a> {
         Ok(Some(Receipt { round, published: v1::Published { already, unchecked }, stream }))
     }
 
+    fn start_request(&self, id: &str, spec: &RoundSpec) -> Result<StartRoundRequest, Error> {
+        match self.step.clone() {
+            Some(step) => Ok(step_start(step)),
+            None => self.client.start_request(id.to_owned(), spec),
+        }
+    }
+
     /// The round to open a stream for. It is started within the same `attempts`, which know whether an answer was lost.
     async fn round(&mut self, attempts: &mut RetryingCall) -> Result<RoundUid, Error> {
         let (request, spec) = match &self.destination {
             Destination::Round(uid) => return Ok(*uid),
-            Destination::Start(id, spec) => (self.client.start_request(id.clone(), spec)?, spec),
+            Destination::Start(id, spec) => (self.start_request(id, spec)?, spec),
         };
         loop {
             let request = request.clone();
@@ -188,6 +209,11 @@ impl<'a> Publish<'a> {
             }
         }
     }
+}
+
+/// The request that starts the step of a run.
+pub(crate) fn step_start(step: v1::StepName) -> StartRoundRequest {
+    StartRoundRequest { only_worker: step.worker.clone(), step: Some(Box::new(step)), ..Default::default() }
 }
 
 /// A repetition that nodes cannot compare must not succeed, or a second run would read the first run's values.

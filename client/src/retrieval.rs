@@ -33,6 +33,7 @@ pub use lookups::GetMany;
 pub(crate) use lookups::check_room_for_keys;
 pub use pairs::Pairs;
 pub(crate) use parts::ask_parts;
+pub(crate) use quorum::{Question, Quorum, Turnout};
 pub use shape::Shape;
 pub(crate) use shape::inconsistent;
 use silhouette_pir::{Method as PirMethod, choose_method, choose_method_for_rounds, okvs::Encoding};

@@ -5,12 +5,13 @@ mod spec;
 
 use std::{fmt, time::Duration};
 
+pub(crate) use attendance::listed;
 use bytes::Bytes;
 use silhouette_lists::Manifest;
 use silhouette_proto::v1;
 pub use silhouette_proto::{AbsentKeys, Downloads, OnConflict, OnDeadline, RoundOption};
 pub use spec::{RoundSpec, ValueLength, ValueType, Workers};
-pub(crate) use spec::{row_type_from_wire, value_type_from_wire, value_type_to_wire};
+pub(crate) use spec::{milliseconds, row_type_from_wire, value_type_from_wire, value_type_to_wire};
 
 use crate::{Digest, Error, HashedList, MemberId, RoundUid};
 

@@ -16,7 +16,9 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::{Client, Error, Phase, Reason, Round, RoundUid, Watch, request::with_request_id, watch::OpenStream};
+use crate::{
+    Client, Error, Phase, Reason, Round, RoundUid, Watch, request::with_request_id, subscription::ExchangeStream,
+};
 
 /// The first and the longest pause between two reminders. A log should show a late worker soon, but stay short if the
 /// wait takes a week.
@@ -27,7 +29,7 @@ const PAUSES: [Duration; 2] = [Duration::from_secs(10), Duration::from_hours(1)]
 pub struct Wait<'a> {
     status: Status,
     /// The rest of the `Exchange` that has published this worker's pairs.
-    stream: Option<OpenStream>,
+    stream: Option<ExchangeStream>,
     download: Download,
     observes_workers: bool,
     time_limit: Option<Duration>,
@@ -53,7 +55,7 @@ struct Status {
 }
 
 impl<'a> Wait<'a> {
-    pub(crate) fn new(client: &Client, uid: RoundUid, stream: Option<OpenStream>) -> Self {
+    pub(crate) fn new(client: &Client, uid: RoundUid, stream: Option<ExchangeStream>) -> Self {
         Self {
             status: Status { client: client.listing_only(None), uid, names: Arc::default(), latest: Mutex::default() },
             stream,
@@ -126,7 +128,7 @@ impl<'a> Wait<'a> {
                 biased;
                 ready = status.until_ready(watch, &mut observe) => ready,
                 // On the heap, since every wait would otherwise grow by a call that is rarely made.
-                never = Box::pin(status.keep_reminding(&mut remind)) => match never {},
+                never = Box::pin(keep_reminding(|| status.describe_late_workers(), &mut remind)) => match never {},
             }
         };
         let ready = match time_limit {
@@ -188,19 +190,6 @@ impl Status {
         }
     }
 
-    /// Only the clock and the round's public state decide when this asks a node, so it reveals nothing about the caller.
-    async fn keep_reminding(&self, remind: &mut (dyn FnMut(&str) + Send)) -> Infallible {
-        let (began, [mut pause, longest]) = (Instant::now(), PAUSES);
-        loop {
-            sleep(pause).await;
-            let waited = humantime::format_duration(Duration::from_secs(began.elapsed().as_secs()));
-            if let Some(sentence) = self.describe_late_workers().await {
-                remind(&printable(&format!("after {waited}, {sentence}")));
-            }
-            pause = longest.min(pause * 6);
-        }
-    }
-
     async fn timed_out(&self, after: Duration) -> Error {
         // A watch says nothing at first.
         if self.latest.lock().is_none()
@@ -239,6 +228,23 @@ impl Status {
             Ok(Ok(_) | Err(Error::Refused(_))) => Some(round.clone()),
             Ok(Err(_)) | Err(_) => None,
         }
+    }
+}
+
+/// Passes a sentence about the missing workers to `remind` at growing intervals. Only the clock and public state decide when
+/// `describe` asks a node, so that reveals nothing about the caller.
+pub(crate) async fn keep_reminding<A: Future<Output = Option<String>>>(
+    describe: impl Fn() -> A,
+    remind: &mut (dyn FnMut(&str) + Send),
+) -> Infallible {
+    let (began, [mut pause, longest]) = (Instant::now(), PAUSES);
+    loop {
+        sleep(pause).await;
+        let waited = humantime::format_duration(Duration::from_secs(began.elapsed().as_secs()));
+        if let Some(sentence) = describe().await {
+            remind(&printable(&format!("after {waited}, {sentence}")));
+        }
+        pause = longest.min(pause * 6);
     }
 }
 

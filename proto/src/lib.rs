@@ -7,6 +7,7 @@
 //!
 //! Clients, servers and all that concerns failed calls need the default feature `grpc`.
 
+mod array_type;
 mod charge;
 mod chunk_pairs;
 #[cfg(feature = "grpc")]
@@ -22,6 +23,7 @@ mod row_type;
 mod series;
 mod version;
 
+pub use array_type::{ArrayType, ArrayTypeError};
 pub use charge::{CHUNK_OVERHEAD_BYTES, PAIR_OVERHEAD_BYTES, charged_bytes};
 pub use chunk_pairs::{ChunkWriter, MalformedChunk, PairSlices, chunk_pairs};
 #[cfg(feature = "grpc")]
@@ -57,6 +59,11 @@ pub const SMALL_TABLE_BYTES: u64 = 256 << 10;
 
 /// The greatest size of the encoding in a [`v1::SmallTable`].
 pub const MAX_ATTACHED_BYTES: u64 = 1 << 20;
+
+/// The most bytes of each worker's note in the step of a run with this many workers. Nodes keep the notes in memory.
+pub fn max_note_bytes(workers: usize) -> usize {
+    ((2 << 20) / workers.max(1)).min(u16::MAX.into())
+}
 
 /// How the id of a cluster begins if a recovery has founded it.
 pub const RECOVERED_CLUSTER_PREFIX: &str = "recovered-";

@@ -133,6 +133,26 @@ reasons! {
         StreamMalformed = "STREAM_MALFORMED", InvalidArgument;
         /// The round lists its workers by name, and this worker is not one of them.
         WorkerNotExpected = "WORKER_NOT_EXPECTED", FailedPrecondition;
+        /// There is no run with this name or uid.
+        RunNotFound = "RUN_NOT_FOUND", NotFound;
+        /// The worker's run or saved step has expired, was deleted, or is in another cluster; or the name was in use within a day.
+        RunExpired = "RUN_EXPIRED", FailedPrecondition;
+        /// The round would be a step of a run, so only that run can start it.
+        RoundOfRun = "ROUND_OF_RUN", FailedPrecondition;
+        /// The workers of a run have different settings or specs.
+        WorkersDisagree = "WORKERS_DISAGREE", FailedPrecondition;
+        /// The worker has published a later step than the one that it has saved.
+        StateLost = "STATE_LOST", FailedPrecondition;
+        /// The step was sealed without this worker, or has been deleted.
+        StepClosed = "STEP_CLOSED", FailedPrecondition;
+        /// The step cannot start before the workers have agreed and the previous step is Ready.
+        StepTooEarly = "STEP_TOO_EARLY", FailedPrecondition;
+        /// The step cannot be sealed, because it lacks workers that its run needs.
+        RoundIncomplete = "ROUND_INCOMPLETE", FailedPrecondition;
+        /// The step needs a worker that has failed. All workers can resume.
+        WorkerFailed = "WORKER_FAILED", Aborted;
+        /// The step needs a worker that has finished.
+        WorkerFinished = "WORKER_FINISHED", FailedPrecondition;
         /// The cluster has not reached its initial size yet.
         ClusterForming = "CLUSTER_FORMING", Unavailable;
         /// The cluster's data is from an earlier release, and the leader has yet to raise its version. Start, update or
@@ -228,6 +248,8 @@ reasons! {
         Unreachable = "UNREACHABLE", Unavailable;
         /// The call made no progress within the timeout.
         TimedOut = "TIMED_OUT", DeadlineExceeded;
+        /// A worker's wait for a step has reached its timeout. The run goes on, and the worker can resume.
+        StepTimedOut = "STEP_TIMED_OUT", DeadlineExceeded;
         /// The client and the node do not trust each other, or the node does not speak TLS.
         NotSecured = "NOT_SECURED", Unauthenticated;
         /// The answer came from something other than a Silhouette node, such as a proxy.

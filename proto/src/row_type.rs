@@ -59,6 +59,14 @@ impl ElementType {
     pub const fn bytes(self) -> usize {
         self.properties().1
     }
+
+    pub(crate) const fn to_wire(self) -> v1::ElementType {
+        self.properties().2
+    }
+
+    pub(crate) fn from_wire(element: v1::ElementType) -> Result<Self, RowTypeError> {
+        Self::ALL.into_iter().find(|each| each.to_wire() == element).ok_or(RowTypeError::Element)
+    }
 }
 
 /// The element type and shape of a row of numbers. Its elements follow each other without gaps, and the last axis varies fastest.
@@ -139,7 +147,7 @@ impl FromStr for RowType {
 
 impl From<RowType> for v1::RowType {
     fn from(row: RowType) -> Self {
-        Self { element: row.element.properties().2.into(), shape: row.shape().collect() }
+        Self { element: row.element.to_wire().into(), shape: row.shape().collect() }
     }
 }
 
@@ -147,8 +155,7 @@ impl TryFrom<&v1::RowType> for RowType {
     type Error = RowTypeError;
 
     fn try_from(row: &v1::RowType) -> Result<Self, RowTypeError> {
-        let element = ElementType::ALL.into_iter().find(|each| each.properties().2 == row.element());
-        Self::new(element.ok_or(RowTypeError::Element)?, &row.shape)
+        Self::new(ElementType::from_wire(row.element())?, &row.shape)
     }
 }
 

@@ -10,5 +10,5 @@ pub const LATEST_VERSION: u32 = 9;
 /// The lowest version at which a cluster accepts writes. The leader of an older cluster raises it to this version by itself.
 pub const MINIMUM_VERSION: u32 = 8;
 
-/// From this version on, a leader marks new rounds, and they can record a [`RowType`](crate::RowType).
+/// From this version on, a leader marks new rounds, they can record a [`RowType`](crate::RowType), and there are runs.
 pub const MARKS_VERSION: u32 = 9;

@@ -1,12 +1,15 @@
 """What tests share."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
+from uuid import uuid4
 
 import pytest
 
 from nodes import create_credentials, running_node
-from silhouette_client import Client, connect
+from silhouette_client import Client, RoundSpec, Steps, connect
 
 
 @pytest.fixture(scope="session")
@@ -31,3 +34,30 @@ def client(endpoint: str) -> Iterator[Client]:
     """A client of that node."""
     with connect(endpoint) as client:
         yield client
+
+
+@pytest.fixture
+def name() -> str:
+    """A new name for a run."""
+    return f"steps/{uuid4().hex}"
+
+
+@pytest.fixture
+def start(client: Client, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Steps]:
+    """Creates a worker of `Steps`, which by default is the only one. `options` are those of its spec."""
+    monkeypatch.chdir(tmp_path)
+
+    def start(worker: str = "w0", options: dict[str, Any] | None = None, **arguments: Any) -> Steps:
+        workers = arguments.pop("workers", ["w0"])
+        spec = RoundSpec(**{"workers": workers, "max_pairs": 8, "value_type": int} | (options or {}))
+        return Steps(client, name, worker=worker, workers=workers, **{"folder": "steps", "spec": spec} | arguments)
+
+    return start
+
+
+@pytest.fixture
+def pool() -> Iterator[ThreadPoolExecutor]:
+    """Threads for other workers. A failed test does not wait for them."""
+    pool = ThreadPoolExecutor()
+    yield pool
+    pool.shutdown(wait=False)

@@ -23,19 +23,21 @@ def compute(name: str, me: str, before_step: Callable[[Steps], None] = lambda _:
         connect() as client,
         Steps(client, name, worker=me, workers=WORKERS, folder=".", spec=spec, state=initial, resume=True) as run,
     ):
-        while True:
+        while not run.finished:
             state: dict[str, int] = json.loads(run.state)
             if run.step:
                 value, noise = client.get_many(run.round, [other, f"noise/{other}"])
                 state["secret"] = (31 * state["secret"] + value + run.public[other][0]) % 1_000_003
                 state["read"] += noise
             if run.step == STEPS:
-                return state
+                run.finish(json.dumps(state).encode())
+                break
             before_step(run)
             noise = random.getrandbits(40)
             state["drawn"] += noise
             pairs = {me: state["secret"] % 1000, f"noise/{me}": noise}
             run.publish(pairs, public=[state["secret"] % 7], state=json.dumps(state).encode())
+    return dict(json.loads(run.state))
 
 
 def die_at(point: int) -> Callable[[Steps], None]:
@@ -58,7 +60,9 @@ def die_at(point: int) -> Callable[[Steps], None]:
     def before_step(run: Steps) -> None:
         nonlocal is_armed
         if is_armed:
-            sys.exit("the step has no such point")
+            # An exception would stop the other worker.
+            print("the step has no such point", file=sys.stderr, flush=True)
+            os._exit(1)
         if is_armed := run.step >= 2:
             os.fsync, steps.result = between_points(os.fsync), between_points(steps.result)
 

@@ -19,6 +19,7 @@ from silhouette_client import (
     Client,
     Listed,
     PossiblyOldWarning,
+    RoundSpec,
     Series,
     SigningKey,
     SilhouetteWarning,
@@ -76,6 +77,20 @@ def test_the_mode_of_a_series_applies_to_every_lookup_also_after_pickling(
     with copy.client:
         look_up(copy)
     assert relay.down.carried_bytes > LEAST_DOWNLOAD_BYTES
+
+
+def test_copies_of_a_client_download_a_round_once_even_if_each_is_closed(relay: Relay, client: Client) -> None:
+    round = client.exchange(
+        "for-tasks", RoundSpec(workers=1, value_type=int), "w0", {key: key for key in range(50_000)}
+    )
+    with connect(relay.endpoint, discover_members=False) as original:
+        pickled = pickle.dumps(original)
+    totals = []
+    for key in range(5):
+        with pickle.loads(pickled) as copy:
+            assert copy.get_many(round, [key], mode="download") == [key]
+        totals.append(relay.down.carried_bytes)
+    assert totals[-1] < 1.1 * totals[0]
 
 
 def test_the_mode_of_a_call_wins(relay: Relay, numbers: str) -> None:

@@ -126,9 +126,7 @@ def test_a_long_run_stays_within_its_share_and_survives_the_restart_of_each_work
         workers[index] = team.start(index, "--resume")
     assert distances(workers) == nx.single_source_shortest_path_length(graph, 0)
     with team.client() as client:
-        assert [round.id for round in client.list_rounds()] == [
-            f"paths/1/step-{step}{kind}" for step in (46, 47) for kind in ("-public", "")
-        ]
+        assert client.list_rounds() == []
 
 
 def test_a_finished_run_repeats_its_results_and_refuses_other_input(team: Team) -> None:

@@ -1,83 +1,31 @@
 """`Steps` survives kills, and refuses whatever could give a wrong result."""
 
-import json
+import errno
 import os
 import re
 import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from functools import partial
 from itertools import count
+from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
-from uuid import uuid4
 
 import numpy as np
 import pandas as pd
 import pytest
 
 import killed_worker
-from nodes import PROGRAMS
-from silhouette_client import Client, RefusedError, RoundSpec, Steps, StepsError, connect
+from forks import forked
+from silhouette_client import Client, RefusedError, RoundSpec, Steps, connect
+from steps_support import BOTH, Start, advance, refused, rounds_of, saved_file
 
 ROOT = Path(__file__).parents[2]
-BOTH = ["w0", "w1"]
 ROW = np.dtype((np.float32, 2))
-
-Start = Callable[..., Steps]
-
-
-@pytest.fixture
-def name() -> str:
-    return f"steps/{uuid4().hex}"
-
-
-@pytest.fixture
-def start(client: Client, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Start:
-    """Creates a worker, which by default is the only one. `options` are those of its spec."""
-    monkeypatch.chdir(tmp_path)
-
-    def start(worker: str = "w0", options: dict[str, Any] | None = None, **arguments: Any) -> Steps:
-        workers = arguments.pop("workers", ["w0"])
-        spec = RoundSpec(**{"workers": workers, "max_pairs": 8, "value_type": int} | (options or {}))
-        return Steps(client, name, worker=worker, workers=workers, **{"folder": "steps", "spec": spec} | arguments)
-
-    return start
-
-
-@pytest.fixture
-def pool() -> Iterator[ThreadPoolExecutor]:
-    """Threads for other workers. A failed test does not wait for them."""
-    pool = ThreadPoolExecutor()
-    yield pool
-    pool.shutdown(wait=False)
-
-
-@contextmanager
-def refused(reason: str, message: str) -> Iterator[None]:
-    with pytest.raises(StepsError, match=message) as raised:
-        yield
-    assert raised.value.reason == reason
-
-
-def advance(run: Steps, steps: int) -> None:
-    """Publishes some steps, and closes the run."""
-    with run:
-        for _ in range(steps):
-            run.publish({"x": run.step}, state=b"secret %d" % run.step)
-
-
-def rounds_of(client: Client, name: str) -> list[str]:
-    return sorted(round.id.removeprefix(f"{name}/") for round in client.list_rounds() if round.id.startswith(name))
-
-
-def saved_file() -> Path:
-    [path] = Path("steps").glob("*.step")
-    return path
 
 
 @pytest.mark.usefixtures("start")
@@ -90,11 +38,11 @@ def test_a_worker_killed_at_each_point_of_a_step_gets_the_undisturbed_result(
         worker = subprocess.run([sys.executable, killed_worker.__file__, name, str(point)], capture_output=True)
         if worker.returncode != -signal.SIGKILL:
             break
-    assert (point, worker.stderr) == (12, b"the step has no such point\n")
+    assert (point, worker.stderr) == (6, b"the step has no such point\n")
     first, second = killed_worker.compute(name, "w0"), peer.result()
     assert [first["secret"], second["secret"]] == [each["secret"] for each in undisturbed]
     assert (first["drawn"], second["drawn"]) == (second["read"], first["read"])
-    assert rounds_of(client, name) == ["step-17", "step-17-public", "step-18", "step-18-public"]
+    assert rounds_of(client, name) == []
 
 
 def test_workers_get_exact_public_numbers_in_their_order(start: Start, pool: ThreadPoolExecutor) -> None:
@@ -104,25 +52,31 @@ def test_workers_get_exact_public_numbers_in_their_order(start: Start, pool: Thr
     assert [list(run.public.items()) for run in runs] == [[("w1", [1, 2]), ("w0", numbers[0])]] * 2
 
 
-def test_a_run_that_states_the_defaults_keeps_the_identity_that_release_0_10_saved(
-    start: Start, client: Client, name: str
-) -> None:
-    with start(options={"value_type": None, "max_value_bytes": 64, "expected_lookups": 6}) as run:
-        run.publish({})
-    note = json.loads(client.pairs(f"{name}/step-1-public", bytes)["w0"])
-    assert note["spec"] == {"workers": "['w0']", "max_pairs": "8", "retention": "691200"}
+def test_named_public_numbers_keep_their_names(start: Start) -> None:
+    with start() as run:
+        run.publish({}, public={"loss": np.float32(0.5), "seen": 3, "bound": -np.inf})
+    assert run.public == start(resume=True).public == {"w0": {"loss": 0.5, "seen": 3, "bound": -np.inf}}
 
 
-def test_the_state_and_the_inputs_stay_in_a_private_file(start: Start, client: Client, name: str) -> None:
+def test_the_state_and_the_inputs_stay_in_a_private_file(start: Start) -> None:
     Path("input").write_text("edges")
     with start(inputs=["input"], settings={"rate": np.float32(0.5)}, state=b"secret") as run:
         run.publish({"x": 1}, public=[2])
-    [note] = map(json.loads, client.pairs(f"{name}/step-1-public", bytes).values())
-    assert note.pop("spec").keys() == {"workers", "max_pairs", "fixed_value_bytes", "retention", "value_type"}
-    assert note == {"public": [2], "settings": {"rate": 0.5}}
-    assert saved_file().stat().st_mode & 0o077 == 0
+    assert {path.stat().st_mode & 0o077 for path in Path("steps").iterdir()} == {0}
     assert run.round.spec.retention == 8 * 24 * 3600
     assert start(inputs=["input"], settings={"rate": 0.5}, resume=True).state == b"secret"
+
+
+def test_the_history_has_each_step_once_across_restarts(start: Start) -> None:
+    advance(start(), 2)
+    with start(resume=True) as run:
+        run.publish({"x": 1}, public=[7])
+    assert [(each.step, each.present, each.public["w0"]) for each in run.history] == [
+        (1, ["w0"], []),
+        (2, ["w0"], []),
+        (3, ["w0"], [7]),
+    ]
+    assert all(each.saving > 0 and each.sending > 0 and each.bytes_sent >= 9 for each in run.history)
 
 
 @pytest.mark.parametrize(
@@ -163,6 +117,8 @@ def test_pairs_are_published_and_repeated_unchanged(
         ({"value_type": str}, {"pairs": {"a": "x" * 65}}, "max_value_bytes"),
         ({}, {"pairs": {}, "public": 0.5}, "list of numbers"),
         ({}, {"pairs": {}, "public": ["0.5"]}, "list of numbers"),
+        ({}, {"pairs": {}, "public": {1: 0.5}}, "list of numbers"),
+        ({}, {"array": np.zeros(2)}, "takes pairs alone"),
         ({}, {"pairs": {}, "public": range(20_000)}, "as pairs"),
         ({}, {"pairs": {}, "state": {"a": 1}}, "state is bytes"),
     ],
@@ -190,6 +146,15 @@ def test_a_wrong_step_is_neither_saved_nor_published(
         ({"inputs": "edges.txt"}, "list of paths"),
         ({"inputs": [os.devnull]}, "not a regular file"),
         ({"state": "text"}, "state is bytes"),
+        ({"spec": None}, "either spec"),
+        ({"array": ROW}, "either spec"),
+        ({"spec": None, "array": np.zeros(3)}, "a type with a shape"),
+        ({"spec": None, "array": (2, 3)}, "a type with a shape"),
+        ({"timeout": 0}, "positive number"),
+        ({"grace_period": "5s"}, "positive number"),
+        ({"min_workers": 1}, "skip_missed=True"),
+        ({"min_workers": 2, "skip_missed": True}, "from 1 to 1"),
+        ({"options": {"deadline": 5, "on_deadline": "seal"}}, "pass min_workers"),
     ],
 )
 def test_wrong_arguments_are_refused(start: Start, arguments: dict[str, Any], message: str) -> None:
@@ -204,8 +169,8 @@ def test_a_name_that_nodes_would_refuse_is_refused_at_once(start: Start) -> None
 
 
 def test_a_mistyped_option_does_not_use_up_the_name(start: Start) -> None:
-    with start(options={"on_conflict": "frist"}) as run, pytest.raises(ValueError, match="on_conflict"):
-        run.publish({})
+    with pytest.raises(ValueError, match="on_conflict"):
+        start(options={"on_conflict": "frist"})
     advance(start(options={"on_conflict": "first"}), 1)
 
 
@@ -239,11 +204,12 @@ def test_other_settings_options_or_inputs_cannot_resume(start: Start) -> None:
 def test_workers_that_disagree_all_stop_before_any_pairs(
     start: Start, client: Client, name: str, pool: ThreadPoolExecutor, other: dict[str, Any]
 ) -> None:
-    runs = [start("w0", workers=BOTH), start("w1", workers=BOTH, **other)]
-    for call in [pool.submit(run.publish, {}) for run in runs]:
-        with refused("WORKERS_DISAGREE", "rate|value_type"):
-            call.result()
-    assert rounds_of(client, name) == ["step-1-public"]
+    first = pool.submit(start("w0", workers=BOTH).publish, {"x": 1})
+    with refused("WORKERS_DISAGREE", "rate|value_type"):
+        start("w1", workers=BOTH, **other)
+    with refused("WORKERS_DISAGREE", "rate|value_type"):
+        first.result()
+    assert rounds_of(client, name) == []
 
 
 def test_two_processes_cannot_be_the_same_worker(start: Start) -> None:
@@ -255,17 +221,49 @@ def test_two_processes_cannot_be_the_same_worker(start: Start) -> None:
 def test_a_lost_folder_ends_the_run(start: Start, steps: int) -> None:
     advance(start(), steps)
     shutil.rmtree("steps")
-    with refused("STATE_LOST", "has no step of w0"):
+    with refused("STATE_LOST", "w0 has already reached .* but has saved no step"):
         start(resume=True)
 
 
 def test_a_restored_folder_ends_the_run_while_the_next_step_is_still_open(
-    start: Start, client: Client, name: str
+    start: Start, pool: ThreadPoolExecutor
 ) -> None:
+    runs = [start(worker, workers=BOTH) for worker in BOTH]
+    list(pool.map(lambda run: run.publish({}), runs))
+    runs[0].close()
+    backup = shutil.copytree("steps", "backup")
+    with refused("STEP_TIMED_OUT", "w1"):
+        advance(start(workers=BOTH, resume=True, timeout=0.5), 1)
+    with refused("STATE_LOST", "has saved only step 1"):
+        start(workers=BOTH, resume=True, folder=backup)
+
+
+def test_a_forked_child_neither_keeps_the_lock_nor_leaves_the_run(start: Start) -> None:
+    run, done = start(), get_context("fork").Event()
+    has_started = get_context("fork").Event()
+
+    def child() -> None:
+        has_started.set()
+        done.wait()
+
+    with forked(child):
+        has_started.wait()
+        advance(run, 1)
+        advance(start(resume=True), 1)
+        done.set()
+
+
+@pytest.mark.parametrize(("call", "code"), [("pathlib.Path.read_bytes", errno.ESTALE), ("os.fsync", errno.EINVAL)])
+def test_a_folder_that_fails_is_named_and_not_taken_for_empty(start: Start, call: str, code: int) -> None:
+    def fail(_: object) -> None:
+        raise OSError(code, os.strerror(code))
+
     advance(start(), 1)
-    client.publish(client.start_round(f"{name}/step-2-public", RoundSpec(workers=BOTH, max_pairs=2)), "w0", {})
-    with refused("STATE_LOST", "has only step 1 of w0"):
-        start(resume=True)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(call, fail)
+        with pytest.raises(OSError, match=f"cannot keep steps in steps: {os.strerror(code)}"):
+            start(resume=True)
+    assert start(resume=True).step == 1
 
 
 def test_a_damaged_file_is_refused(start: Start) -> None:
@@ -275,54 +273,44 @@ def test_a_damaged_file_is_refused(start: Start) -> None:
         start(resume=True)
 
 
-def test_a_run_whose_steps_are_gone_is_refused(start: Start, client: Client, name: str) -> None:
+def test_deleting_the_newest_step_ends_the_run_but_leaves_the_state(start: Start, client: Client, name: str) -> None:
     advance(start(), 2)
-    for round in rounds_of(client, name):
-        client.delete_round(f"{name}/{round}")
-    with refused("RUN_EXPIRED", "step 2 .* has expired"):
+    client.delete_round(f"{name}/step-2")
+    with refused("RUN_EXPIRED", "was deleted") as raised:
         start(resume=True)
-    with refused("ROUND_ID_RETIRED", "new run name"):
-        start(folder="other").publish({})
+    assert (raised.value.state, rounds_of(client, name)) == (b"secret 1", [])
+    with refused("RUN_EXPIRED", "new run name"):
+        start(folder="other")
 
 
-def test_a_worker_does_not_start_a_deleted_step_again(start: Start, client: Client, name: str) -> None:
-    advance(start(), 1)
-    for round in rounds_of(client, name):
-        client.delete_round(f"{name}/{round}")
-    client.start_round(f"{name}/step-2-public", RoundSpec(workers=BOTH, max_pairs=2))
-    with refused("RUN_EXPIRED", "step 1"):
-        start(resume=True)
-
-
-def test_a_partial_round_is_refused_and_so_is_any_further_call(
+def test_a_step_cannot_be_sealed_without_a_worker_that_it_needs(
     start: Start, client: Client, name: str, pool: ThreadPoolExecutor
 ) -> None:
-    run = start(workers=BOTH)
-    call = pool.submit(run.publish, {"x": 1})
+    first, second = (start(worker, workers=BOTH) for worker in BOTH)
+    call = pool.submit(first.publish, {"x": 1})
     while not call.done():
         with suppress(RefusedError):
-            if client.get_round(f"{name}/step-1-public").workers_published:
-                client.seal_round(f"{name}/step-1-public")
-    with refused("ROUND_INCOMPLETE", "sealed without w1"):
-        call.result()
-    with refused("RUN_CLOSED", "resume=True"):
-        run.publish({"x": 2})
-    with refused("ROUND_INCOMPLETE", "sealed without w1"):
-        start(workers=BOTH, resume=True)
+            if client.get_round(f"{name}/step-1").workers_published:
+                break
+    with pytest.raises(RefusedError, match="only 1 of the 2 workers"):
+        client.seal_round(f"{name}/step-1")
+    second.publish({"y": 2})
+    call.result()
+    assert first.present == second.present == BOTH
 
 
-def test_a_worker_that_may_not_delete_continues_with_a_deleter(secured: tuple[str, Path], tmp_path: Path) -> None:
+def test_a_workers_token_is_enough_to_leave_nothing_behind(secured: tuple[str, Path], tmp_path: Path) -> None:
     address, folder = secured
-    command = [PROGRAMS / "silhouettectl", "token", "create", "--role", "coordinator", "--rounds", "levels-*"]
-    (tmp_path / "token").write_bytes(subprocess.run(command, cwd=folder, check=True, capture_output=True).stdout)
-    as_holder_of = partial(connect, address, ca_certificate=folder / "certs/ca.crt")
-    with as_holder_of(token_file=folder / "w0.token") as client, as_holder_of(token_file=tmp_path / "token") as deleter:
-        spec = RoundSpec(workers=1, max_pairs=1, value_type=int)
-        start = partial(Steps, client, "levels-steps", worker="w0", workers=["w0"], folder=tmp_path, spec=spec)
-        with refused("FORBIDDEN", "role coordinator, .* as deleter"):
-            advance(start(), 3)
-        advance(start(resume=True, deleter=deleter), 1)
-        assert rounds_of(client, "levels-steps") == ["step-3", "step-3-public", "step-4", "step-4-public"]
+    with connect(address, ca_certificate=folder / "certs/ca.crt", token_file=folder / "w0.token") as client:
+        spec = RoundSpec(workers=1, value_type=int)
+        run = Steps(client, "levels-steps", worker="w0", workers=["w0"], folder=tmp_path, spec=spec)
+        for _ in range(4):
+            run.publish({"x": 1})
+        assert rounds_of(client, "levels-steps") == ["step-3", "step-4"]
+        run.finish()
+        assert rounds_of(client, "levels-steps") == []
+        with pytest.raises(RefusedError, match="may not"):
+            Steps(client, "other-steps", worker="w0", workers=["w0"], folder=tmp_path, spec=spec)
 
 
 @pytest.mark.usefixtures("start")
@@ -333,16 +321,16 @@ def test_the_worker_of_the_guide_prints_the_average(name: str, pool: ThreadPoolE
 
 
 @pytest.mark.usefixtures("start")
-def test_the_click_model_learns_and_repeats_its_secret_weights() -> None:
+def test_the_click_model_learns_without_a_worker_that_returns_later() -> None:
     [commands] = re.findall(r"```sh\n(.*?)```", (ROOT / "deploy/examples/click-model/README.md").read_text(), re.DOTALL)
     Path("deploy").symlink_to(ROOT / "deploy")
-    commands += "mv north.model first.model; python deploy/examples/click-model/click_model.py north.txt --resume "
-    commands += "--items clicks/items --run clicks/1 --worker north --workers north,south"
+    commands += "mv north.model first.model; train north"
     path = os.pathsep.join([str(Path(sys.executable).parent), *os.get_exec_path()])
     subprocess.run(["bash", "-ec", commands], env=os.environ | {"PATH": path}, check=True)
-    north, south, first = (np.loadtxt(f"{worker}.model") for worker in ("north", "south", "first"))
+    north, west, first = (np.loadtxt(f"{worker}.model") for worker in ("north", "west", "first"))
     assert np.array_equal(north, first)
-    assert np.array_equal(north[0], south[0])
-    assert not np.array_equal(north[1], south[1])
+    assert np.array_equal(north[0], west[0])
+    assert not np.array_equal(north[1], west[1])
+    assert '"present": ["north", "south"]' in Path("steps/clicks%2F1%2Fnorth.jsonl").read_text()
     # The invented users click on the items whose first number is positive.
     assert north.sum(axis=0).argmax() == 0

@@ -34,7 +34,9 @@ use files::{AccessFiles, Contents};
 use futures::{FutureExt as _, future::BoxFuture};
 use http::{HeaderMap, header::AUTHORIZATION};
 use parking_lot::{Mutex, RwLock};
-pub(crate) use principal::{DOWNLOAD_METHOD, EXCHANGE_METHOD, FORWARDED, LOOKUP_METHODS, WATCH_METHOD};
+pub(crate) use principal::{
+    DOWNLOAD_METHOD, EXCHANGE_METHOD, FORWARDED, LOOKUP_METHODS, WAIT_FOR_STEP_METHOD, WATCH_METHOD,
+};
 use principal::{PRINCIPAL, Principal, is_public};
 pub(crate) use rules::Protection;
 use rules::{Presented, RemoteCertificate, Replicated, Rules, Standing};

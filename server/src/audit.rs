@@ -32,13 +32,16 @@ use crate::{
 const MAX_BACKLOG_BYTES: usize = 32 << 20;
 
 /// The methods that change something.
-const CHANGES: [&str; 17] = [
+const CHANGES: [&str; 20] = [
     "StartRound",
     "PublishValues",
     "PublishBatch",
     "SealRound",
     "AttachManifest",
     "DeleteRound",
+    "JoinRun",
+    "LeaveRun",
+    "DeleteRun",
     "Bootstrap",
     "AllocateMember",
     "Join",

@@ -26,7 +26,10 @@ use tonic::{Code, Status, body::Body as RequestBody};
 use tower::{Layer, Service};
 
 use crate::{
-    access::{Access, CutOff, DOWNLOAD_METHOD, EXCHANGE_METHOD, Facts, LOOKUP_METHODS, Protection, WATCH_METHOD},
+    access::{
+        Access, CutOff, DOWNLOAD_METHOD, EXCHANGE_METHOD, Facts, LOOKUP_METHODS, Protection, WAIT_FOR_STEP_METHOD,
+        WATCH_METHOD,
+    },
     audit::{AuditLog, AuditedCall},
     date_header::with_date,
     error::ApiError,
@@ -34,8 +37,8 @@ use crate::{
     telemetry::{CallSpan, CountedCall, Metrics},
 };
 
-/// Methods of library services whose streams stay open for as long as the caller likes. `WatchRound` and `Exchange` end their own
-/// streams.
+/// Methods of library services whose streams stay open for as long as the caller likes. Our own methods end their
+/// streams themselves.
 const ENDLESS_STREAMS: [&str; 3] = [
     "/grpc.health.v1.Health/Watch",
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
@@ -154,7 +157,7 @@ impl CallLayer {
         }
         let stop = || clients.stop.clone().cancelled_owned().map(|()| ApiError::Draining).boxed();
         (call.permits, call.cut_off) = (permits, cut_off.or_else(|| ENDLESS_STREAMS.contains(&path).then(stop)));
-        if [WATCH_METHOD, EXCHANGE_METHOD].contains(&path) {
+        if [WATCH_METHOD, EXCHANGE_METHOD, WAIT_FOR_STEP_METHOD].contains(&path) {
             clients.limits.share_with_service(request, &mut call.permits);
         }
         request.extensions_mut().insert(caller.with_anonymity(is_anonymous));

@@ -12,6 +12,7 @@ mod forward;
 mod mirroring;
 mod retrieval;
 mod rounds;
+mod runs;
 mod validate;
 mod wire;
 
@@ -23,9 +24,10 @@ use http::Response;
 use mirroring::MirroringService;
 pub use retrieval::RetrievalService;
 pub use rounds::RoundsService;
+use runs::RunsService;
 use silhouette_proto::v1::{
     cluster_server::ClusterServer, mirroring_server::MirroringServer, retrieval_server::RetrievalServer,
-    rounds_server::RoundsServer,
+    rounds_server::RoundsServer, runs_server::RunsServer,
 };
 use tonic::{
     Code, Status,
@@ -65,12 +67,15 @@ pub fn routes(node: NodeHandle) -> io::Result<Routes> {
     let message_bytes = node.settings().configuration.limits.message_bytes.get();
     let with_reason = MapResponseLayer::new(move |response| add_reason(response, message_bytes));
     let message_bytes = message_bytes as usize;
-    let rounds = RoundsServer::new(RoundsService::new(node.clone())).max_decoding_message_size(message_bytes);
+    let rounds = RoundsService::new(node.clone());
+    let runs = RunsServer::new(RunsService(rounds.clone())).max_decoding_message_size(message_bytes);
+    let rounds = RoundsServer::new(rounds).max_decoding_message_size(message_bytes);
     let retrieval =
         RetrievalServer::new(RetrievalService::start(node.clone())?).max_decoding_message_size(message_bytes);
     let mirroring = MirroringServer::new(MirroringService(node.clone())).max_decoding_message_size(message_bytes);
     let cluster = ClusterServer::new(ClusterService::new(node)).max_decoding_message_size(message_bytes);
     let routes = Routes::new(with_reason.named_layer(rounds))
+        .add_service(with_reason.named_layer(runs))
         .add_service(with_reason.named_layer(retrieval))
         .add_service(with_reason.named_layer(mirroring))
         .add_service(with_reason.named_layer(cluster));

@@ -17,7 +17,7 @@ pub(crate) use status::{PUSHBACK, REVOKED};
 
 use crate::{
     ids::{ClusterId, InstanceId, LogIndex, MemberId, RoundId, RoundUid, WorkerName},
-    state::{EndCause, FieldViolation, MemorySize, PhaseName, Rejection},
+    state::{EndCause, FieldViolation, MemorySize, PhaseName, Rejection, RunEnd},
 };
 
 /// A round, as the caller identified it.
@@ -42,8 +42,15 @@ pub enum ApiError {
         round: RoundName,
     },
     /// The round with this id or uid was deleted or has expired, and its name is still blocked.
-    #[error("round {round} {}", match .cause { EndCause::Deleted => "was deleted", EndCause::Expired => "has expired" })]
+    #[error("round {round} {}", match .cause {
+        EndCause::Deleted => "was deleted",
+        EndCause::Expired => "has expired",
+        EndCause::DeletedByRun => "was deleted, because its run has moved on or ended",
+    })]
     RoundEnded { round: RoundName, cause: EndCause },
+    /// There is no live run with this name or uid. It may have ended within the last day.
+    #[error("run {run} {}", end.map_or("not found; see silhouettectl run list", RunEnd::as_verb))]
+    RunNotFound { run: String, end: Option<RunEnd> },
     /// No round of this series is Ready.
     #[error("no list of series {series} is served here; check its name, and that it has been published")]
     SeriesNotFound { series: RoundId },
@@ -379,12 +386,12 @@ pub enum ApiError {
         /// Index of the last applied change.
         index: LogIndex,
     },
-    /// The cluster's version does not allow a round to record the type of its rows.
+    /// The cluster's version does not allow runs, or rounds that record the type of their rows.
     #[error(
-        "rows of numbers need cluster version {MARKS_VERSION}, to which the leader raises the cluster an hour after all nodes \
+        "{what} need cluster version {MARKS_VERSION}, to which the leader raises the cluster an hour after all nodes \
          were updated; to raise it now, run `silhouettectl cluster upgrade`"
     )]
-    RowTypeNeedsUpgrade,
+    NeedsUpgrade { what: &'static str },
     /// A member supports only earlier cluster versions.
     #[error(
         "member {member} last ran a release that does not support cluster version {version}; install a later one there, and \

@@ -41,7 +41,7 @@ pub(crate) use transfer::{Transfer, discard};
 pub(crate) use waiting::WaitingPermits;
 
 use crate::{
-    access::{DOWNLOAD_METHOD, EXCHANGE_METHOD, FORWARDED, WATCH_METHOD},
+    access::{DOWNLOAD_METHOD, EXCHANGE_METHOD, FORWARDED, WAIT_FOR_STEP_METHOD, WATCH_METHOD},
     config::{LimitsSection, RESERVED_CONNECTIONS},
     error::{ApiError, NodeLimit},
     telemetry::Metrics,
@@ -227,7 +227,7 @@ impl Class {
     fn of(path: &str) -> Self {
         match path {
             "/silhouette.v1.Rounds/PublishValues" => Self::Publication,
-            WATCH_METHOD => Self::Watch,
+            WATCH_METHOD | WAIT_FOR_STEP_METHOD | "/silhouette.v1.Runs/WatchRun" => Self::Watch,
             "/grpc.health.v1.Health/Watch"
             | "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
             | "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo" => Self::PublicStream,
@@ -246,7 +246,7 @@ impl Class {
         let is_of = |service| path.strip_prefix(service).is_some_and(|rest| rest.starts_with('/'));
         self != Self::Watch
             && path != EXCHANGE_METHOD
-            && (is_of("/silhouette.v1.Rounds") || is_of("/silhouette.v1.Cluster"))
+            && ["/silhouette.v1.Rounds", "/silhouette.v1.Runs", "/silhouette.v1.Cluster"].into_iter().any(is_of)
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
-use silhouette_client::{Client, Mode, Phase, Reason, Round, RoundSpec};
+use silhouette_client::{Client, Mode, Phase, Reason, Round, RoundSpec, RunSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
@@ -62,6 +62,15 @@ async fn count_a_step(
     }
     cluster.passed();
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_step_of_a_run_takes_no_more_calls_or_entries_than_a_round() -> Result<()> {
+    let work = async |client: &Client, spec: &RoundSpec, worker, pairs| {
+        let run = client.join_run("run", worker, &RunSpec::new(spec.clone())).await?;
+        Ok(run.publish(1, pairs).note("[1]").await?.step.round)
+    };
+    count_a_step(RoundSpec::for_named_workers(["w0", "w1", "w2", "w3"]), work, &["Exchange"]).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -92,7 +92,7 @@ pub(crate) async fn reason(wire: &Wire, method: &str, token: Option<&str>) -> Re
 
 /// Every method, and the first letters of the roles that may call it: reader, worker, publisher, coordinator, operator,
 /// administrator and mirror.
-const PERMISSIONS: [(&str, &str); 29] = [
+const PERMISSIONS: [(&str, &str); 36] = [
     ("Cluster/GetIdentity", "rwpcoa"),
     ("Cluster/ListMembers", "rwpcoa"),
     ("Cluster/GetStatus", "oa"),
@@ -117,6 +117,13 @@ const PERMISSIONS: [(&str, &str); 29] = [
     ("Rounds/SealRound", "ca"),
     ("Rounds/AttachManifest", "wp"),
     ("Rounds/DeleteRound", "pca"),
+    ("Runs/JoinRun", "w"),
+    ("Runs/WaitForStep", "w"),
+    ("Runs/LeaveRun", "w"),
+    ("Runs/GetRun", "rwpca"),
+    ("Runs/ListRuns", "rwpca"),
+    ("Runs/WatchRun", "rwpca"),
+    ("Runs/DeleteRun", "ca"),
     ("Retrieval/GetShape", "rwpm"),
     ("Retrieval/GetHint", "rwpm"),
     ("Retrieval/Query", "rwp"),

@@ -1,4 +1,4 @@
-"""The workers of steps.rs: steps.py ENDPOINTS time|table|traffic, or steps.py ENDPOINT long STEPS NODE_PID NODE_DATA.
+"""The workers of steps.rs: steps.py ENDPOINTS TASK, or steps.py ENDPOINT long STEPS NODE_PID NODE_DATA.
 
 It runs in the cluster's folder, and prints its figures as JSON.
 """
@@ -10,6 +10,7 @@ import os
 import sys
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -34,6 +35,8 @@ TRIALS = 7
 SAMPLE_EVERY_STEPS = 10
 
 TABLE_ROWS, ROW, TRAFFIC_STEPS, ROWS_PER_STEP = 300_000, np.dtype((np.float32, 16)), 30, 8
+ARRAY, ARRAY_STEPS = np.dtype((np.float32, 100_000)), 10
+FINISHED_RUNS = 1_000
 
 
 def check_step(found: list[int], counts: list[int], step: int) -> None:
@@ -60,13 +63,13 @@ def time_by_hand(endpoints: str, name: str, worker: str) -> float:
 
 def run_steps(endpoints: str, name: str, worker: str, steps: int, **options: Any) -> Iterator[int]:
     """Runs the same loop with `Steps`, and yields after each step."""
-    coordinator: dict[str, Any] = options | {"token_file": "certs/deleter.token"} if options else {}
-    with connect(endpoints, **options) as client, connect(endpoints, **coordinator) as deleter:
-        run = Steps(client, name, worker=worker, workers=WORKERS, folder=worker, spec=SPEC, deleter=deleter)
+    with connect(endpoints, **options) as client:
+        run = Steps(client, name, worker=worker, workers=WORKERS, folder=worker, spec=SPEC)
         for step in range(steps):
             run.publish([(key, key + step) for key in OWN_KEYS[worker]], public=[step], state=b"%08d" % step)
             check_step(client.get_many(run.round, range(PAIRS)), [count for [count] in run.public.values()], step)
             yield step
+        run.finish()
 
 
 def time_steps(endpoints: str, name: str, worker: str) -> float:
@@ -131,6 +134,45 @@ def measure_traffic(endpoints: str) -> Figures:
         return [("30 steps of 8 rows in 300,000: traffic", relay.carried_bytes / 1e6, vectors.nbytes / 1e6)]
 
 
+def measure_array_traffic(endpoints: str) -> Figures:
+    """Counts all bytes of one worker in runs of arrays, beside those of its own array and of those that it reads."""
+    figures = []
+    for count in (4, 16):
+        names = [f"w{number}" for number in range(count)]
+        with running_relay(endpoints.split(",")[0]) as relay, ThreadPoolExecutor(count) as pool:
+            addresses = [relay.endpoint, *[endpoints] * (count - 1)]
+            list(pool.map(partial(exchange_arrays, names), names, addresses))
+            least = (count + 1) * ARRAY.itemsize
+            title = f"a step of {count} workers with arrays of 400 KB: traffic"
+            figures.append((title, relay.carried_bytes / ARRAY_STEPS / 1e6, least / 1e6))
+    return figures
+
+
+def exchange_arrays(names: list[str], worker: str, endpoints: str) -> None:
+    """Runs one worker of a run of arrays."""
+    name, own = f"arrays-{len(names)}", np.random.default_rng().standard_normal(ARRAY.shape, np.float32)
+    with (
+        connect(endpoints, discover_members=False) as client,
+        Steps(client, name, worker=worker, workers=names, folder=name, array=ARRAY) as run,
+    ):
+        for _ in range(ARRAY_STEPS):
+            run.publish(array=own)
+            if not np.array_equal(run.arrays[names.index(worker)], own):
+                raise ValueError("a step has a wrong array")
+        run.finish()
+
+
+def count_leftovers(endpoint: str) -> Figures:
+    """Finishes many runs with a worker's token, and counts the rounds that remain."""
+    spec = RoundSpec(workers=1, value_type=int)
+    with connect(endpoint, ca_certificate="certs/ca.crt", token_file="certs/worker.token") as client:
+        for number in range(FINISHED_RUNS):
+            run = Steps(client, f"team/sweep-{number}", worker="w0", workers=["w0"], folder="sweep", spec=spec)
+            run.publish({"x": number})
+            run.finish()
+        return [(f"rounds that {FINISHED_RUNS:,} finished runs leave", len(client.list_rounds()), 0)]
+
+
 def read_memory(pid: int) -> int:
     """Returns the resident bytes of a process."""
     return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
@@ -176,6 +218,8 @@ TASKS: dict[str, Callable[..., Figures]] = {
     "time": measure_time,
     "table": publish_table,
     "traffic": measure_traffic,
+    "arrays": measure_array_traffic,
+    "leftovers": count_leftovers,
     "long": measure_long_run,
 }
 

@@ -35,6 +35,9 @@ pub(crate) async fn measure(report: &mut Report, python: &Path) -> Result<()> {
     for (name, ours, all_rows) in run(python, &nodes, &["traffic"]).await? {
         report.add(Row::new(STEPS, name, "MB", ours).beside("all rows", all_rows).guard(Bound::AtMost(16.0)))?;
     }
+    for (name, ours, arrays) in run(python, &nodes, &["arrays"]).await? {
+        report.add(Row::new(STEPS, name, "MB", ours).beside("the arrays", arrays).ratio_guard(Bound::AtMost(1.05)))?;
+    }
     nodes.passed();
     measure_long_run(report, python).await
 }
@@ -42,13 +45,14 @@ pub(crate) async fn measure(report: &mut Report, python: &Path) -> Result<()> {
 /// Runs many steps on a node with access control. A share of one open round allows 16 rounds in all.
 async fn measure_long_run(report: &mut Report, python: &Path) -> Result<()> {
     let (mut node, certificates) = Certificates::cluster(1, configuration()).await?;
-    for (holder, role) in [("worker", "--worker=w{any}"), ("deleter", "--role=coordinator")] {
-        certificates.token(&node.control(), holder, &[role, "--rounds=team/*", "--open-rounds=1"]).await?;
-    }
+    certificates.token(&node.control(), "worker", &["--worker=w{any}", "--rounds=team/*", "--open-rounds=1"]).await?;
     let (id, data) = (node.node_mut(0).process()?.id().to_string(), node.node(0).data().display().to_string());
     for (name, second, first) in run(python, &node, &["long", &LONG_RUN_STEPS.to_string(), &id, &data]).await? {
         let row = Row::new(STEPS, format!("{} steps: {name}", grouped(LONG_RUN_STEPS.into())), "MB", second);
         report.add(row.beside("the first half", first).ratio_guard(Bound::AtMost(MAX_GROWTH)))?;
+    }
+    for (name, rounds, _) in run(python, &node, &["leftovers"]).await? {
+        report.add(Row::new(STEPS, name, "", rounds).guard(Bound::AtMost(0.0)))?;
     }
     node.passed();
     Ok(())

@@ -206,6 +206,16 @@ groups:
         annotations:
           summary: Abandoned rounds leave no room for new ones in cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }}
           runbook_url: MANUAL/operating/troubleshooting.md#rounds-are-refused-or-take-long-to-encode
+      # Kubernetes restarts a failed worker within five minutes, so a run that stays stalled for longer needs a person.
+      - alert: SilhouetteRunStalled
+        expr: max by (namespace, silhouette_cluster) (silhouette_runs{state="stalled"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A run in cluster {{ $labels.namespace }}/{{ $labels.silhouette_cluster }} is waiting for a worker that has failed or is gone
+          description: silhouettectl run list names the run and the worker.
+          runbook_url: MANUAL/operating/troubleshooting.md#a-run-is-stalled
       - alert: SilhouetteEndedRoundsNearLimit
         expr: max by (namespace, silhouette_cluster) (silhouette_rounds_retired / (silhouette_rounds_retired_limit > 0)) > 0.9
         for: 15m

@@ -17,6 +17,7 @@ use crate::{
     input::Source,
     report::Report,
     round::RoundCommand,
+    run::RunCommand,
     series::SeriesCommand,
     session::Globals,
     token::TokenCommand,
@@ -67,6 +68,9 @@ pub(crate) enum Command {
     /// Start rounds, publish to them and look up their values
     #[command(subcommand, visible_alias = "rounds")]
     Round(RoundCommand),
+    /// Watch and delete computations of many rounds
+    #[command(subcommand, visible_alias = "runs")]
+    Run(RunCommand),
     /// Create, revoke and replace the certificates of nodes and callers
     #[command(subcommand, visible_alias = "certs")]
     Certificates(CertificatesCommand),

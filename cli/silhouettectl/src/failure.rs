@@ -33,6 +33,9 @@ pub(crate) enum Failure {
     /// The next step of a rotation of the CA is not safe yet, or has been taken.
     #[error("cannot continue the rotation: {0}")]
     Rotation(String),
+    /// The run that was being watched can never continue.
+    #[error("run {name} has failed: {cause}")]
+    RunFailed { name: String, cause: String },
     /// The round does not accept these pairs.
     #[error("{0}; nothing was published")]
     InvalidPairs(String),
@@ -112,6 +115,7 @@ impl Failure {
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => Exit::Done,
             Self::WouldBeRefused(_)
             | Self::Rotation(_)
+            | Self::RunFailed { .. }
             | Self::InvalidPairs(_)
             | Self::TooLarge { .. }
             | Self::NoSeries(_)

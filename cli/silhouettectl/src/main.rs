@@ -18,6 +18,7 @@ mod output;
 mod report;
 mod round;
 mod row;
+mod run;
 mod series;
 mod session;
 mod terminal;
@@ -77,6 +78,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, Failure> 
     match command {
         Command::Cluster(command) => command.run(session).await,
         Command::Round(command) => command.run(session).await,
+        Command::Run(command) => command.run(session).await,
         Command::Series(command) => command.run(session).await,
         Command::Agent(command) => command.run(session).await,
         Command::Certificates(command) => command.run(session).await,

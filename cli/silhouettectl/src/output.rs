@@ -5,6 +5,7 @@
 use std::{
     fmt::{Display, Write as _},
     iter::repeat_n,
+    time::Duration,
 };
 
 use clap::Args;
@@ -23,9 +24,9 @@ pub(crate) enum Format {
     Table,
     /// A table with more columns
     Wide,
-    /// One JSON document; `round watch` prints one per change, each on one line
+    /// One JSON document; a watch prints one per change, each on one line
     Json,
-    /// One YAML document; `round watch` prints one per change
+    /// One YAML document; a watch prints one per change
     Yaml,
     /// Names only, such as `round/r1`
     Name,
@@ -101,6 +102,11 @@ pub(crate) const NONE: &str = "<none>";
 const GAP: usize = 3;
 /// A wider cell shifts the rest of its own row, instead of padding all others.
 const MAX_ALIGNED_WIDTH: u32 = 128;
+
+/// A duration as documents have it.
+pub(crate) fn milliseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
 
 /// A value, or `<none>`.
 pub(crate) fn or_none(value: Option<impl ToString>) -> String {

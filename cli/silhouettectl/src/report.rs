@@ -8,10 +8,7 @@
 //! itself (its configuration, its metrics, the messages of its checks), in which it never includes a key or a value.
 //! Rounds are not copied as a whole: workers are only counted, because users choose their names.
 
-use std::{
-    path::PathBuf,
-    time::{Duration, SystemTime},
-};
+use std::{path::PathBuf, time::SystemTime};
 
 use clap::Args;
 use futures::future::join;
@@ -25,7 +22,7 @@ use crate::{
     },
     destination::check_replaceable,
     failure::{Exit, Failure},
-    output::{self, Format},
+    output::{self, Format, milliseconds},
     round::view::{encoding, plaintext},
     session::Session,
     terminal,
@@ -320,10 +317,6 @@ impl From<&Round> for RoundReport {
             cluster_time_ms: milliseconds(round.cluster_time),
         }
     }
-}
-
-fn milliseconds(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -77,6 +77,11 @@ impl Chunks {
         self.bytes_before.get(usize::try_from(sequence).unwrap_or(usize::MAX)).copied().unwrap_or(all)
     }
 
+    /// Total bytes of keys and values.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes_before(self.len())
+    }
+
     /// The number of pairs.
     pub(crate) const fn pairs(&self) -> u64 {
         self.commit.pairs

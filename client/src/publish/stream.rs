@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use bytes::Bytes;
 use silhouette_proto::v1::{
     self, PublishHeader, PublishValuesRequest, PublishValuesResponse, publish_values_request::Part,
     publish_values_response::Event,
@@ -29,6 +30,7 @@ pub(super) struct Upload {
     network: Arc<Network>,
     round: RoundUid,
     worker: String,
+    note: Bytes,
     id: [u8; 16],
     chunks: Arc<Chunks>,
     /// The number of chunks that are known to be durable.
@@ -46,11 +48,19 @@ enum End {
 }
 
 impl Upload {
-    pub(super) fn new(network: Arc<Network>, round: RoundUid, worker: String, id: [u8; 16], chunks: Chunks) -> Self {
+    pub(super) fn new(
+        network: Arc<Network>,
+        round: RoundUid,
+        worker: String,
+        note: Bytes,
+        id: [u8; 16],
+        chunks: Chunks,
+    ) -> Self {
         Self {
             network,
             round,
             worker,
+            note,
             id,
             chunks: Arc::new(chunks),
             durable: 0,
@@ -124,7 +134,7 @@ impl Upload {
         observe: &mut (impl FnMut(Progress) + Send),
     ) -> Result<End, Error> {
         let window = self.network.settings().chunks_in_flight as u64;
-        let total = self.chunks.bytes_before(self.chunks.len());
+        let total = self.chunks.bytes();
         // Enough room for everything that may be in flight, so that sending never blocks.
         let (outgoing, messages) = mpsc::channel(window as usize + FRAME_MESSAGES);
         send(&outgoing, Part::Header(self.header(relay)));
@@ -228,6 +238,7 @@ impl Upload {
             worker: self.worker.clone(),
             upload_id: self.id.to_vec().into(),
             relay,
+            note: self.note.clone(),
         }
     }
 }

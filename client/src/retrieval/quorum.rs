@@ -19,16 +19,16 @@ const TOO_FEW_NODES: &str = "fewer than three endpoints are nodes, so one node a
 
 /// What voters are asked.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Question {
-    pub(super) call: Call,
+pub(crate) struct Question {
+    pub(crate) call: Call,
     /// For errors, as in "the answer".
-    pub(super) object: &'static str,
-    pub(super) turnout: Turnout,
+    pub(crate) object: &'static str,
+    pub(crate) turnout: Turnout,
 }
 
 /// How many voters are asked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Turnout {
+pub(crate) enum Turnout {
     /// All at once, so that a slow one delays nothing. For cheap requests.
     All,
     /// A majority, and one more for each that fails or disagrees.
@@ -37,14 +37,14 @@ pub(super) enum Turnout {
 
 /// The nodes whose majority decides.
 #[derive(Debug)]
-pub(super) struct Quorum {
+pub(crate) struct Quorum {
     voters: Vec<Address>,
 }
 
 impl Quorum {
     /// The endpoints that the user passed, so that no node can choose who is asked, or, if these are too few, the
     /// voters that one node lists.
-    pub(super) async fn of(network: &Arc<Network>, route: Route) -> Result<Self, Error> {
+    pub(crate) async fn of(network: &Arc<Network>, route: Route) -> Result<Self, Error> {
         let endpoints = network.directory().endpoints();
         if endpoints.len() >= Agreement::ENOUGH_ENDPOINTS {
             return Ok(Self { voters: endpoints });
@@ -74,7 +74,7 @@ impl Quorum {
 
     /// Returns what a majority answers to the request that `send` makes. `read` turns a response into a vote. A voter
     /// that fails is asked again until the call's timeout, while others are asked in its place.
-    pub(super) async fn decide<R, V, A>(
+    pub(crate) async fn decide<R, V, A>(
         &self,
         network: &Arc<Network>,
         question: Question,

@@ -76,7 +76,8 @@ fn guess_missing(present: &BTreeSet<&str>, workers: u32) -> Option<Vec<String>> 
     fitting(0).or_else(|| fitting(1))
 }
 
-fn listed(names: &[impl AsRef<str>]) -> String {
+/// The first few names, for a message.
+pub(crate) fn listed(names: &[impl AsRef<str>]) -> String {
     let named = names.iter().take(NAMED).map(AsRef::as_ref).collect::<Vec<_>>().join(", ");
     if names.len() > NAMED { format!("{named} and {} more", names.len() - NAMED) } else { named }
 }

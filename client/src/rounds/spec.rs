@@ -417,7 +417,7 @@ pub(crate) fn row_type_from_wire(row: Option<&v1::RowType>) -> Option<RowType> {
 }
 
 /// Whole milliseconds, at least 1, because 0 means "not set" on the wire.
-fn milliseconds(duration: Duration) -> u64 {
+pub(crate) fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).max(1)
 }
 

@@ -1,8 +1,8 @@
-# Adds two rules to the `access` of a cluster that already has some, such as that of production.yaml:
+# Adds a rule to the `access` of a cluster that already has some, such as that of production.yaml:
 #
 #   kubectl patch slc demo --type json --patch-file deploy/examples/shortest-paths/access.yaml
 #
-# If Helm or a file of yours manages the cluster, add the two values to `access` there instead.
+# If Helm or a file of yours manages the cluster, add the value to `access` there instead.
 
 # Pod 3 of the Job publishes as w3, and looks values up.
 - op: add
@@ -11,16 +11,6 @@
     serviceAccount: {name: shortest-paths}
     role: Worker
     worker: w{completion}
-    rounds: [paths/*]
-    storage: 512Mi
-    openRounds: 4
-# The first worker deletes old steps, which needs the role coordinator. A coordinator can also start rounds, so this rule needs
-# the same share: without it, the account would have no limit.
-- op: add
-  path: /spec/access/-
-  value:
-    serviceAccount: {name: shortest-paths}
-    role: Coordinator
     rounds: [paths/*]
     storage: 512Mi
     openRounds: 4

@@ -41,7 +41,8 @@ spec:
         # The image's user, which must be able to write to the volume.
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-      # A volume that is ReadWriteOnce serves one machine. With ReadWriteMany, leave this out to spread the workers.
+      # A volume that is ReadWriteOnce serves one machine. With ReadWriteMany, leave this out to spread the workers. Kubernetes
+      # usually ignores fsGroup for such a volume, so make it writable yourself. Mount NFS with locks, and not with nolock.
       affinity:
         podAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

@@ -38,19 +38,20 @@ try:
     client, spec = connect(), RoundSpec(workers=names, value_type=int)
     settings = {"source": args.source, "vertices": args.vertices}
     options = {"settings": settings, "inputs": [args.edges], "resume": args.resume}
-    run = Steps(client, args.run, worker=me, workers=names, folder=args.folder, spec=spec, **options)
-    if run.step == 0:
-        first = [(args.source, 0)] if args.source in mine else []
-        run.publish(first, public=[len(first)], state=json.dumps(first).encode())
-    distances: dict[int, int] = dict(json.loads(run.state))
-    # All workers read the same counts, so all of them stop at the same step.
-    while reached := sum(count for [count] in run.public.values()):
-        logging.info("step %d, new vertices: %d", run.step, reached)
-        # The call is padded, so the nodes do not learn the number of neighbours.
-        found = dict(zip(neighbours, client.get_many(run.round, neighbours, exactly=lookups), strict=True))
-        new = {own: run.step for own, other in edges if own not in distances and found[other] is not None}
-        distances |= new
-        run.publish(new, public=[len(new)], state=json.dumps(list(distances.items())).encode())
+    with Steps(client, args.run, worker=me, workers=names, folder=args.folder, spec=spec, **options) as run:
+        if run.step == 0:
+            first = [(args.source, 0)] if args.source in mine else []
+            run.publish(first, public=[len(first)], state=json.dumps(first).encode())
+        distances: dict[int, int] = dict(json.loads(run.state))
+        # All workers read the same counts, so all of them stop at the same step.
+        while reached := sum(count for [count] in run.public.values()):
+            logging.info("step %d, new vertices: %d", run.step, reached)
+            # The call is padded, so the nodes do not learn the number of neighbours.
+            found = dict(zip(neighbours, client.get_many(run.round, neighbours, exactly=lookups), strict=True))
+            new = {own: run.step for own, other in edges if own not in distances and found[other] is not None}
+            distances |= new
+            run.publish(new, public=[len(new)], state=json.dumps(list(distances.items())).encode())
+        run.finish()
 except (SilhouetteError, OSError, ValueError) as error:
     sys.exit(f"error: {error}".replace("resume=True", "--resume"))
 sys.stdout.writelines(f"{vertex}\t{distance}\n" for vertex, distance in sorted(distances.items()))

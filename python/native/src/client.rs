@@ -79,6 +79,11 @@ impl Client {
         Ok(Self { settings, current: Mutex::new(Some((process::id(), client))) })
     }
 
+    /// A client with the same connections and cache, which can be closed on its own.
+    fn share(&self) -> PyResult<Self> {
+        Ok(Self { settings: self.settings.clone(), current: Mutex::new(Some((process::id(), self.connection()?))) })
+    }
+
     /// Closes the connections, once running calls have ended.
     fn close(&self) {
         let closed = self.current.lock().take();
@@ -312,7 +317,7 @@ async fn until_ready(
 }
 
 /// Makes a call, and logs once if it has to wait for room in the cluster, since no timeout ends that.
-async fn logging_wait_for_room<T>(client: &Connection, call: impl IntoFuture<Output = T>) -> T {
+pub(crate) async fn logging_wait_for_room<T>(client: &Connection, call: impl IntoFuture<Output = T>) -> T {
     const POLLING_PAUSE: Duration = Duration::from_millis(250);
     let mut call = pin!(call.into_future());
     loop {

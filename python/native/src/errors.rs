@@ -12,6 +12,15 @@ use silhouette_graph::{
     VertexListProblem, simulation::UnknownAlgorithm,
 };
 
+/// The commands that the nodes and the client library suggest, with the calls that do the same in Python.
+const PYTHON_CALLS: [(&str, &str); 5] = [
+    ("see silhouettectl round list", "see Client.list_rounds"),
+    ("with silhouettectl round wait", "with Client.wait"),
+    ("with silhouettectl round delete", "with Client.delete_round"),
+    ("`silhouettectl series get`", "Series.get_many"),
+    ("`silhouettectl series list`", "Series.rounds"),
+];
+
 /// Why a call failed.
 #[derive(Debug)]
 pub(crate) enum Failure {
@@ -97,7 +106,8 @@ fn client_exception<'py>(py: Python<'py>, error: &Error) -> PyResult<Bound<'py, 
             _ => "SilhouetteError",
         },
     };
-    let message = error.to_string();
+    let message =
+        PYTHON_CALLS.iter().fold(error.to_string(), |message, (command, call)| message.replace(command, call));
     let exception = create(py, "silhouette_client.errors", class, &message, error.reason())?;
     exception.setattr("is_retryable", error.is_retryable())?;
     exception.setattr("request_id", error.request_id().map(|id| id.to_string()))?;

@@ -14,6 +14,7 @@ mod graph;
 mod lists;
 mod rounds;
 mod series;
+mod steps;
 mod values;
 
 /// The module's contents.
@@ -29,6 +30,7 @@ mod _native {
         },
         lists::{Draft, Entries, SigningKey},
         series::{Baseline, Series, check_signer},
+        steps::{Session, finish_run},
     };
 
     #[pymodule_export]

@@ -41,12 +41,17 @@ pub(crate) fn row_type(object: &Bound<'_, PyAny>) -> PyResult<Option<RowType>> {
     if !is_row_type(object)? {
         return Ok(None);
     }
+    let (element, shape) = element_and_shape(object)?;
+    RowType::new(element, &shape).map(Some).map_err(|error| PyValueError::new_err(error.to_string()))
+}
+
+/// Reads the numpy type of a row or an array of numbers.
+pub(crate) fn element_and_shape(object: &Bound<'_, PyAny>) -> PyResult<(ElementType, Vec<u32>)> {
     let base = object.getattr("base")?;
     let code = format!("{}{}", base.getattr("kind")?, base.getattr("itemsize")?);
     let differs = || PyTypeError::new_err(format!("{base} differs between machines; use rows of float64"));
     let element = ElementType::ALL.into_iter().find(|element| numpy_code(*element) == code).ok_or_else(differs)?;
-    let row = RowType::new(element, &object.getattr("shape")?.extract::<Vec<u32>>()?);
-    row.map(Some).map_err(|error| PyValueError::new_err(error.to_string()))
+    Ok((element, object.getattr("shape")?.extract()?))
 }
 
 /// What a round records about its values.

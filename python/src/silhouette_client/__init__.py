@@ -16,6 +16,7 @@ Start with `connect`, or with `connect_async` if you use asyncio. `Series` has t
 exchange keys and values in rounds, as `Client.start_round` shows. `Steps` runs a computation of many rounds.
 """
 
+from ._history import StepRecord
 from ._native import VERSION, Baseline
 from ._settings import ConnectionOptions
 from .asynchronous import AsyncClient, connect_async
@@ -80,6 +81,7 @@ __all__ = [
     "SilhouetteError",
     "SilhouetteWarning",
     "Source",
+    "StepRecord",
     "Steps",
     "StepsError",
     "Tally",

@@ -4,13 +4,15 @@ import os
 import warnings
 from collections.abc import Iterable
 from concurrent.futures import Future
-from typing import Any, Literal, Unpack
+from functools import lru_cache
+from typing import Any, Literal, Unpack, cast
+from uuid import UUID, uuid4
 
 import numpy as np
 import numpy.typing as npt
 
 from . import _settings, _values
-from ._native import Progress
+from ._native import Client, Progress
 from ._settings import ConnectionOptions
 from ._values import Key, Pairs, StoredType, Value
 from .errors import SilhouetteWarning
@@ -24,19 +26,21 @@ type Found = Future[tuple[list[Any], StoredType | None]]
 
 
 class Connection:
-    """Access to a cluster. It can be pickled: the copy reconnects with the same settings."""
+    """Access to a cluster. It can be pickled: its copies in one process share a connection and a cache."""
 
     def __init__(self, endpoints: str | Iterable[str] | None = None, **options: Unpack[ConnectionOptions]) -> None:
-        self._endpoints = _settings.endpoints(endpoints, os.environ)
-        self._options = options
-        self._native = _settings.client(self._endpoints, options, os.environ)
+        listed = _settings.endpoints(endpoints, os.environ)
+        self._attach(uuid4(), listed, options, _settings.client(listed, options, os.environ))
+
+    def _attach(self, origin: UUID, endpoints: list[str], options: ConnectionOptions, native: Client) -> None:
+        self._origin, self._endpoints, self._options, self._native = origin, endpoints, options, native
         self._lists_warned_of: set[str] = set()
 
     def __repr__(self) -> str:
         return f"<{type(self).__module__}.{type(self).__qualname__} of {', '.join(self._endpoints)}>"
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _connect_again, (type(self), self._endpoints, self._options)
+        return _connect_again, (type(self), self._origin, self._endpoints, self._options)
 
     def _with_warnings[ResultT](self, result: ResultT) -> ResultT:
         """Gives the warnings that a finished call has left, and returns its result."""
@@ -93,5 +97,15 @@ class Connection:
         return self._native.get_many(round, listed, wanted, exactly, mode, progress)
 
 
-def _connect_again(kind: type[Connection], endpoints: list[str], options: ConnectionOptions) -> Connection:
-    return kind(endpoints, **options)
+def _connect_again(
+    kind: type[Connection], origin: UUID, endpoints: list[str], options: ConnectionOptions
+) -> Connection:
+    copy = object.__new__(kind)
+    copy._attach(origin, endpoints, options, _shared_client(origin, tuple(endpoints), tuple(options.items())).share())
+    return copy
+
+
+# Dask drops each task's copy when the task ends, so the shared client must outlive the copies.
+@lru_cache(maxsize=4)
+def _shared_client(_origin: UUID, endpoints: tuple[str, ...], options: tuple[tuple[str, object], ...]) -> Client:
+    return _settings.client(list(endpoints), cast(ConnectionOptions, dict(options)), os.environ)

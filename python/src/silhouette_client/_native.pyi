@@ -3,12 +3,13 @@
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any, Protocol, final
+from typing import Any, Protocol, TypedDict, final, type_check_only
 
 import numpy as np
 import numpy.typing as npt
 
 from ._connection import Found, Mode
+from ._run_spec import RunSpec
 from ._values import Key, KeyKind, StoredType, TypeName
 from .rounds import HashedList, Published, Round, RoundSpec
 
@@ -42,6 +43,7 @@ class Client:
         system_ca: bool = False,
         cache_bytes: int | None = None,
     ) -> Client: ...
+    def share(self) -> Client: ...
     def close(self) -> None: ...
     def start_round(self, id: str, spec: RoundSpec) -> Future[Round]: ...
     def get_round(self, round: Round | str) -> Future[Round]: ...
@@ -89,6 +91,36 @@ class Client:
 def encode_publication(
     pairs: Iterable[tuple[Hashable, Any]], value_type: StoredType | None, spec: RoundSpec
 ) -> list[tuple[bytes, bytes]]: ...
+
+@type_check_only
+class ReadyStep(TypedDict):
+    number: int
+    round: Round
+    notes: list[tuple[str, bytes | None]]
+    counted: bool
+    arrays: bytes
+    sending: float
+    waiting: float
+    bytes_sent: int
+    bytes_received: int
+
+@final
+class Session:
+    @staticmethod
+    def join(
+        client: Client, name: str, worker: str, spec: RunSpec, uid: str | None, saved_step: int
+    ) -> Future[Session]: ...
+    @property
+    def uid(self) -> str: ...
+    @property
+    def max_note_bytes(self) -> int: ...
+    def publish(
+        self, number: int, pairs: list[tuple[bytes, bytes]], note: bytes, timeout: float | None
+    ) -> Future[ReadyStep]: ...
+    def publish_array(self, number: int, array: bytes, note: bytes, timeout: float | None) -> Future[ReadyStep]: ...
+    def leave(self, has_failed: bool) -> Future[None]: ...
+
+def finish_run(client: Client, uid: str, worker: str) -> Future[None]: ...
 
 @final
 class SigningKey:

@@ -1,10 +1,11 @@
-"""Encodes pairs, and finds the mistakes for which a node would refuse them, before they are saved."""
+"""Encodes pairs and arrays, and finds the mistakes for which a node would refuse them, before they are saved."""
 
 from collections.abc import Hashable, Iterable
 from numbers import Integral
 from typing import Any
 
 import numpy as np
+import numpy.typing as npt
 
 from . import _values
 from ._native import encode_publication
@@ -55,4 +56,17 @@ def encode_checked(pairs: StepPairs, spec: RoundSpec) -> list[tuple[bytes, bytes
         longest = default if spec.max_value_bytes is None else spec.max_value_bytes
         if max(lengths, default=0) > longest:
             raise ValueError(f"a value has more than {longest} bytes; raise max_value_bytes in the spec")
+    return encoded
+
+
+def encode_array(array: npt.ArrayLike, kind: np.dtype[Any]) -> bytes:
+    """Returns the bytes of a worker's array."""
+    if np.ma.is_masked(array):
+        raise ValueError("the array has masked numbers; replace them first, with filled")
+    numbers = np.asarray(array)
+    if numbers.dtype.kind not in "biuf":
+        raise TypeError(f"the array must consist of numbers, not of {numbers.dtype}")
+    if numbers.shape != kind.shape:
+        raise ValueError(f"the run's arrays have shape {kind.shape}, but this one has {numbers.shape}")
+    [encoded] = _values.row_bytes(numbers[np.newaxis], kind)
     return encoded

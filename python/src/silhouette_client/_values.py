@@ -126,7 +126,7 @@ def columns(
         listed = numbers.data[present].tolist()
     else:
         kind = kind if row is None else row
-        listed = _row_bytes(numbers.data[present], kind)
+        listed = row_bytes(numbers.data[present], kind)
     return zip(masked_keys.data[present].tolist(), listed, strict=True), kind
 
 
@@ -149,7 +149,8 @@ def _numbers(values: npt.ArrayLike) -> tuple[Array, np.dtype[Any]]:
     return np.ma.MaskedArray(objects, is_na | np.ma.getmaskarray(numbers)), dtype
 
 
-def _row_bytes(rows: npt.NDArray[Any], row: np.dtype[Any]) -> list[bytes]:
+def row_bytes(rows: npt.NDArray[Any], row: np.dtype[Any]) -> list[bytes]:
+    """Returns the bytes of each row, provided that this type holds all their numbers exactly."""
     with np.errstate(all="ignore"):
         stored = np.ascontiguousarray(rows, row.base)
         is_same = (stored == rows) & (stored.astype(rows.dtype) == rows)

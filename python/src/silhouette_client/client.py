@@ -45,8 +45,8 @@ class Client(Connection):
     >>> checked.results[0].verdict, checked.verified
     ('listed', True)
 
-    A client is thread-safe, and a forked process can keep using it. It can also be pickled: the copy reconnects with
-    the same settings. While a call waits, other threads keep running, and Ctrl-C interrupts the call.
+    A client is thread-safe, and a forked process can keep using it. It can also be pickled: its copies in one process
+    share a new connection and a cache. While a call waits, other threads keep running, and Ctrl-C interrupts the call.
     """
 
     def exchange(self, id: str, spec: RoundSpec, worker: str, pairs: Pairs, *, timeout: float | None = None) -> Round:

@@ -101,6 +101,9 @@ class ListTooShortError(SilhouetteError):
 class StepsError(SilhouetteError):
     """A run of `Steps` cannot start or continue safely. docs/guides/own-computation.md lists the reasons."""
 
+    state: bytes | None = None
+    """The state that this worker saved last, if it could be read. It is there even if the run can never continue."""
+
 
 def steps_error(reason: str, message: str) -> StepsError:
     """Returns an error with this reason."""

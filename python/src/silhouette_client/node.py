@@ -83,9 +83,9 @@ class LocalNode:
         return f"<silhouette_client.LocalNode at {self.endpoint}>"
 
 
-def is_own_node(endpoints: str | list[str] | None) -> bool:
+def is_own_node(endpoints: list[str]) -> bool:
     """Returns whether the only endpoint is a `LocalNode` of this program. A local port alone could lead anywhere."""
-    return any(endpoints in (node.endpoint, [node.endpoint]) for node in _NODES)
+    return any(endpoints == [node.endpoint] for node in _NODES)
 
 
 def stop(supervisor: subprocess.Popen[bytes], owner: int) -> None:

@@ -1,31 +1,33 @@
-"""The loop of a computation, in which a worker publishes one round after another."""
+"""The loop of a computation, in which a worker publishes one step after another."""
 
-import hashlib
-import json
 import logging
+import math
 import os
 import re
+import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import asdict, replace
+from dataclasses import replace
+from numbers import Real
 from pathlib import Path
+from types import TracebackType
 from typing import Any, Self
 from urllib.parse import quote
 
 import numpy as np
+import numpy.typing as npt
 
+from . import _history, _migration, _notes, _run_spec
+from ._history import StepRecord
+from ._native import Session, finish_run
 from ._progress import result
-from ._publication import StepPairs, encode_checked
+from ._publication import StepPairs, encode_array, encode_checked
 from ._saved_step import SavedStep, StepFile
 from .client import Client
-from .errors import SilhouetteError, steps_error
+from .errors import SilhouetteError, StepsError, steps_error
 from .rounds import Round, RoundSpec, with_row_type
 
-RETENTION = 8 * 24 * 3600
-"""Seconds for which a step is kept by default, so that a worker can be down for a week."""
-
-NOTE_BYTES = 65_535
-"""The length of a worker's public numbers and settings as JSON: the longest value that a round can have."""
+LOG = logging.getLogger("silhouette_client")
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_./-]{0,99}")
 """The beginning of a round's id, which may have 128 characters in all."""
@@ -34,25 +36,36 @@ NEW_NAME = "start all workers again with a new run name"
 ADVICE = {
     "KEY_CONFLICT": f"give each key to one worker, or set on_conflict in the spec, and {NEW_NAME}",
     "PUBLICATION_DIFFERS": f"give each worker a name of its own, and {NEW_NAME}",
-    "ROUND_SPEC_DIFFERS": f"give all workers the same workers and spec, and {NEW_NAME}",
+    "ROUND_FAILED": NEW_NAME,
+    "RUN_EXPIRED": NEW_NAME,
+    "STATE_LOST": f"use its latest folder, or {NEW_NAME}",
+    "STEP_TIMED_OUT": "the run goes on, so continue with resume=True",
     "TOO_MANY_PAIRS": f"raise max_pairs in the spec, and {NEW_NAME}",
-} | dict.fromkeys(("ROUND_CLOSED", "ROUND_FAILED", "ROUND_GONE", "ROUND_ID_RETIRED", "ROUND_NOT_FOUND"), NEW_NAME)
+    "WORKER_FAILED": "see its own log for the cause, and continue all workers with resume=True",
+    "WORKER_FINISHED": "all workers must stop at the same step, so let them decide from run.public or run.step",
+    "WORKERS_DISAGREE": f"make them equal; unless this worker alone was refused, {NEW_NAME}",
+}
+"""The reasons that `Steps` raises as a `StepsError`, and what to do about each."""
+
+NOT_THIS_WORKERS_FAULT = {"STEP_TIMED_OUT", "WORKER_FAILED", "WORKER_FINISHED"}
 
 
 class Steps:
-    """One worker's part in a computation of many rounds, which survives restarts and deletes its old rounds.
+    """One worker's part in a computation of many rounds, which survives restarts and leaves nothing behind.
 
     Keep all that the next step needs in `state`. A worker that is killed at any point can then continue with
-    `resume=True`. docs/guides/own-computation.md has complete programs.
+    `resume=True`. An exception that leaves the `with` block stops the workers that need this one, without telling them
+    why. docs/guides/own-computation.md has complete programs.
 
     >>> from silhouette_client import RoundSpec, Steps, connect
     >>> spec = RoundSpec(workers=["w0"], value_type=float)
     >>> with connect() as client, Steps(client, "halving", worker="w0", workers=["w0"], folder=".", spec=spec) as run:
-    ...     while run.step == 0 or run.public["w0"][0] > 0.2:
+    ...     while run.step == 0 or run.public["w0"]["x"] > 0.2:
     ...         value = client.get(run.round, "x") / 2 if run.step else 1.0
-    ...         run.publish({"x": value}, public=[value])
-    >>> run.step, run.round.id, run.public
-    (4, 'halving/step-4', {'w0': [0.125]})
+    ...         run.publish({"x": value}, public={"x": value})
+    ...     run.finish()
+    >>> run.step, run.public
+    (4, {'w0': {'x': 0.125}})
 
     Args:
         client: The worker's client.
@@ -61,26 +74,39 @@ class Steps:
         workers: The names of all workers, in the same order everywhere.
         folder: Where the worker saves its latest step. It must outlive the process. Workers and runs may share it.
         spec: The options of each step's round. Its `workers` are those above, or their number. Its `retention` is
-            eight days by default.
+            eight days by default, and its `deadline` is the default of `timeout`.
+        array: Instead of `spec`: the type of the array that each worker publishes in each step, such as
+            `np.dtype((np.float32, (100, 16)))`. Every reader sees all arrays.
         settings: What all workers must agree on. It is published as JSON.
         inputs: The files that this worker reads, which must not change during the run. Their digests stay in `folder`.
         state: The state before the first step.
         resume: Whether to continue from the saved step, if there is one. The constructor then publishes that step
             again, and waits for it. Without `resume`, a saved step is an error.
-        deleter: A client with the role coordinator, if `client` lacks it. The first worker deletes old steps with it.
+        timeout: The seconds for which this worker waits for the others in each step. The run goes on afterwards.
+        min_workers: The number of workers that a step needs. By default, it needs all.
+        grace_period: The seconds for which a step that has `min_workers` waits for the others. Later steps do not wait
+            for a worker that has missed one, until it is back.
+        skip_missed: Confirms that every step contains all that the workers share, as `min_workers` requires. Workers
+            that add up the changes of each step would silently end with different results.
 
     Raises:
         StepsError: Starting or continuing could give a wrong result. The message says what to do.
     """
 
     step: int
-    """The number of calls of `publish`, including those before a restart."""
+    """The number of the last step, or 0 before the first. With `min_workers`, it jumps over steps that were missed."""
 
     state: bytes
     """The state that was given last. It never leaves the worker."""
 
-    public: dict[str, list[Any]]
+    public: dict[str, Any]
     """The public numbers of each worker in the last step, in the order of `workers`. It is empty before the first."""
+
+    counted: bool
+    """Whether the last publication of this worker came in time for its step."""
+
+    finished: bool
+    """Whether this worker has called `finish`, perhaps before a restart."""
 
     def __init__(
         self,
@@ -90,172 +116,253 @@ class Steps:
         worker: str,
         workers: Sequence[str],
         folder: str | os.PathLike[str],
-        spec: RoundSpec,
+        spec: RoundSpec | None = None,
+        array: npt.DTypeLike | None = None,
         settings: Mapping[str, Any] | None = None,
         inputs: Iterable[str | os.PathLike[str]] = (),
         state: bytes = b"",
         resume: bool = False,
-        deleter: Client | None = None,
+        timeout: float | None = None,
+        min_workers: int | None = None,
+        grace_period: float = 60,
+        skip_missed: bool = False,
     ) -> None:
-        if not all(isinstance(each, Client) for each in (client, deleter or client)):
-            raise TypeError("Steps needs clients from connect(); in asyncio, call it through asyncio.to_thread")
+        if not isinstance(client, Client):
+            raise TypeError("Steps needs a client from connect(); in asyncio, call it through asyncio.to_thread")
         if not NAME.fullmatch(name):
             raise ValueError(f"a run's name has up to 100 letters, digits, '-', '_', '.' or '/', unlike {name!r}")
-        if isinstance(workers, str) or not isinstance(workers, Sequence) or {*map(type, workers)} - {str}:
-            raise TypeError('workers is a list of names, such as ["w0", "w1"]')
-        if worker not in workers or len(set(workers)) < len(workers):
-            raise ValueError(f"worker {worker!r} must be one of {list(workers)}, and no name may occur twice")
-        if spec.workers != len(workers) and (isinstance(spec.workers, int) or set(spec.workers) != set(workers)):
-            raise ValueError(f"the spec is for the workers {spec.workers}, but the run is for {list(workers)}")
-        self._client, self._deleter, self._name, self._worker = client, deleter or client, name, worker
-        self._workers = names = list(workers)
-        self._spec = replace(spec, workers=names, retention=RETENTION if spec.retention is None else spec.retention)
-        notes = RoundSpec(workers=names, max_pairs=len(names), max_key_bytes=128, max_value_bytes=NOTE_BYTES)
-        self._notes_spec = replace(notes, plain=True, deadline=spec.deadline, retention=self._spec.retention)
-        # Without the defaults, so that a release with a further option can continue the run.
-        defaults = asdict(RoundSpec(workers=0, max_value_bytes=64, expected_lookups=6))
-        stated = {key: str(value) for key, value in asdict(self._spec).items() if value is not None}
-        options = {key: value for key, value in stated.items() if value != str(defaults[key])}
-        self._agreed = {"settings": json.loads(_json(dict(settings or {}))), "spec": options}
-        self._identity = self._agreed | {"inputs": _digests(inputs)}
-        self.step, self.state, self.public = 0, _checked_state(state), {}
+        if (spec is None) == (array is None):
+            raise TypeError("Steps needs either spec, for a run of pairs, or array, for a run of arrays")
+        self._timeout = spec.deadline if timeout is None and spec else timeout
+        for option, seconds in {"timeout": self._timeout, "grace_period": grace_period}.items():
+            if seconds is not None and not (isinstance(seconds, Real) and 0 < seconds < math.inf):
+                raise ValueError(f"{option} is a positive number of seconds")
+        names = _run_spec.checked_workers(workers, worker)
+        self._client, self._name, self._worker = client, name, worker
+        self._spec = _run_spec.RunSpec(
+            round=_run_spec.step_spec(spec, names),
+            array=None if array is None else _run_spec.array_type(array),
+            settings=_run_spec.settings_as_json(settings or {}),
+            min_workers=_run_spec.checked_minimum(min_workers, len(names), skip_missed),
+            grace_period=grace_period,
+        )
+        self._identity = self._spec.identity(inputs)
+        self.step, self.state, self.public, self.counted, self.finished = 0, _checked_state(state), {}, False, False
+        self._arrays = b""
+        self._saved_state: bytes | None = None
+        self._session: Session | None = None
         self._file = StepFile(Path(folder, quote(f"{name}/{worker}", safe="") + ".step"))
-        with self._closing_on_failure():
+        self._history_path = self._file.path.with_suffix(".jsonl")
+        with self._leaving_on_failure():
             saved = self._load(resume)
-            self._check_rounds(saved.number if saved else 0)
-            if saved:
-                logging.getLogger("silhouette_client").info("continuing from step %d", saved.number)
-                self._send(saved)
+            if saved and saved.result is not None:
+                self._restore_result(saved, saved.result)
+            else:
+                self._join(saved)
+        self._computing_since = time.perf_counter()
 
     @property
     def round(self) -> Round:
         """The Ready round of the last step, in which to look values up."""
+        self._refuse_if_finished()
         if self.step == 0:
             raise ValueError("there is no round before the first call of publish; check run.step first")
         return self._round
 
-    def publish(self, pairs: StepPairs, *, public: Iterable[float] = (), state: bytes | None = None) -> None:
-        """Saves the next step, publishes it, and waits until all workers have published theirs.
+    @property
+    def present(self) -> list[str]:
+        """The workers that are in the last step, in the order of `workers`. Every worker gets the same list."""
+        return list(self.public)
+
+    @property
+    def arrays(self) -> npt.NDArray[Any]:
+        """The arrays of the last step, with a row for each worker in `present`. It is read-only."""
+        if self._spec.array is None:
+            raise ValueError("the workers of this run publish pairs; look them up in run.round")
+        if self.step == 0:
+            raise ValueError("there are no arrays before the first call of publish; check run.step first")
+        return np.frombuffer(self._arrays, self._spec.array)
+
+    @property
+    def history(self) -> list[StepRecord]:
+        """The steps that this worker has seen, including those before a restart. They are read from `folder`."""
+        return _history.read(self._history_path)
+
+    def publish(
+        self,
+        pairs: StepPairs | None = None,
+        *,
+        array: npt.ArrayLike | None = None,
+        public: _notes.Public = (),
+        state: bytes | None = None,
+    ) -> None:
+        """Saves the next step, publishes it, and waits until the other workers have published theirs.
 
         Wrong arguments change nothing. Any later failure closes this object, since another call could publish a second
         draw of the same noise. To continue, create it again with `resume=True`.
 
         Args:
             pairs: What `Client.publish` takes. If the spec's `value_type` is a row, each value is a row of numbers.
-            public: A few numbers for all workers, such as those that decide when to stop. Every reader sees each one.
+            array: Instead of `pairs`, in a run of arrays. Its numbers must fit the run's type exactly.
+            public: A list or a dictionary of a few numbers, such as those that decide when to stop. Every reader sees
+                each one, and `silhouettectl run watch` shows them.
             state: What this worker needs to continue from this step. If it is left out, the state stays as it is.
         """
-        if not self._file.unlock.alive:
-            raise steps_error("RUN_CLOSED", "this run has failed or was closed; create Steps again with resume=True")
-        note = _json({"public": _numbers(public)} | (self._agreed if self.step == 0 else {})).encode()
-        if len(note) > NOTE_BYTES:
-            raise ValueError(f"public and settings may have {NOTE_BYTES} bytes as JSON; publish more numbers as pairs")
+        called, session = time.perf_counter(), self._open_session()
+        note = _notes.encode(public)
+        if len(note) > session.max_note_bytes:
+            raise ValueError(f"public may have {session.max_note_bytes} bytes as JSON; publish more numbers as pairs")
         state = self.state if state is None else _checked_state(state)
-        step = SavedStep(self.step + 1, self._identity, state, note, encode_checked(pairs, self._spec))
-        with self._closing_on_failure():
-            self._file.save(step)
-            self._send(step)
+        step = SavedStep(number=self.step + 1, identity=self._identity, uid=session.uid, state=state, note=note)
+        if self._spec.array is None and pairs is not None and array is None:
+            step = replace(step, pairs=encode_checked(pairs, self._spec.round))
+        elif self._spec.array is not None and pairs is None and array is not None:
+            step = replace(step, array=encode_array(array, self._spec.array))
+        else:
+            raise TypeError(f"each step of this run takes {'pairs' if self._spec.array is None else 'array='} alone")
+        with self._leaving_on_failure():
+            self._save(step)
+            self._send(session, step, called - self._computing_since, time.perf_counter() - called)
+        self._computing_since = time.perf_counter()
+
+    def finish(self, state: bytes | None = None) -> None:
+        """Saves the result, and says that this worker has read all that it needs. It does not wait for the others.
+
+        Once all workers have finished, the nodes delete the run and its rounds. Resuming then restores everything but
+        `round`, and calling `finish` again changes nothing.
+
+        Args:
+            state: The final state. If it is left out, the state stays as it is.
+        """
+        if self.finished:
+            return
+        uid, outcome = self._open_session().uid, {"public": self.public, "counted": self.counted}
+        state = self.state if state is None else _checked_state(state)
+        step = SavedStep(
+            number=self.step, identity=self._identity, uid=uid, result=outcome, state=state, array=self._arrays
+        )
+        with self._leaving_on_failure():
+            self._save(step)
+            self._restore_result(step, outcome)
 
     def close(self) -> None:
-        """Unlocks the saved step, as the end of the process does. The file and the last two steps stay."""
-        self._file.unlock()
+        """Leaves the run, and unlocks the saved step. The others wait until this worker resumes, if they need it."""
+        self._leave(has_failed=False)
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *exception: object) -> None:
-        self.close()
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self._leave(has_failed=_is_failure(error))
+
+    def _leave(self, *, has_failed: bool) -> None:
+        session, self._session = self._session, None
+        try:
+            # In a forked child, the file is unlocked, and the session is the parent's.
+            if session and self._file.unlock.alive:
+                result(session.leave(has_failed))
+        finally:
+            self._file.unlock()
 
     @contextmanager
-    def _closing_on_failure(self) -> Iterator[None]:
+    def _leaving_on_failure(self) -> Iterator[None]:
         try:
             yield
         except BaseException as error:
-            self.close()
-            if isinstance(error, SilhouetteError) and error.reason in ADVICE:
-                message = f"{self._name} cannot continue: {error}; {ADVICE[error.reason]}"
-                raise steps_error(error.reason, message) from error
+            self._leave(has_failed=_is_failure(error))
+            if isinstance(error, StepsError):
+                error.state = self._saved_state
+            elif isinstance(error, SilhouetteError) and error.reason in ADVICE:
+                converted = steps_error(error.reason, f"{error}; {ADVICE[error.reason]}")
+                converted.state, converted.request_id = self._saved_state, error.request_id
+                raise converted from None
             raise
 
+    def _refuse_if_finished(self) -> None:
+        if self.finished:
+            advice = "check run.finished first, and give finish the result of the last lookups as state"
+            raise steps_error("RUN_FINISHED", f"{self._worker} has finished {self._name}; {advice}")
+
+    def _open_session(self) -> Session:
+        self._refuse_if_finished()
+        if not (self._session and self._file.unlock.alive):
+            raise steps_error("RUN_CLOSED", "this run has failed or was closed; create Steps again with resume=True")
+        return self._session
+
     def _load(self, resume: bool) -> SavedStep | None:
-        if not (path := self._file.path).exists():
+        if not (saved := self._file.load()):
             return None
+        self._saved_state = saved.state
         if not resume:
             advice = "continue it with resume=True, or choose a new run name to compute afresh"
-            raise steps_error("RUN_EXISTS", f"{self._name} has run before, as {path} shows; {advice}")
-        saved = self._file.load()
-        if changed := _differences(saved.identity, self._identity):
-            advice = f"undo the change, or {NEW_NAME}"
-            raise steps_error("RUN_CHANGED", f"{self._name} began with other {changed}; {advice}")
+            raise steps_error("RUN_EXISTS", f"{self._name} has run before, as {self._file.path} shows; {advice}")
+        if changed := _run_spec.differences(saved.identity, self._identity):
+            raise steps_error("RUN_CHANGED", f"{self._name} began with other {changed}; undo the change, or {NEW_NAME}")
         return saved
 
-    def _check_rounds(self, saved: int) -> None:
-        """Refuses to continue from a step that the cluster has left behind, since the others would wait for ever."""
-        pattern = re.compile(re.escape(self._name) + r"/step-(\d+)(-public)?")
-        listed = (round for round in self._client.list_rounds() if round.phase != "expired")
-        rounds = [(int(match[1]), round) for round in listed if (match := pattern.fullmatch(round.id))]
-        for number, round in rounds:
-            has_published = self._worker in round.workers or round.workers_published == round.workers_expected
-            if number > saved + 1 or (number > saved and has_published):
-                found = f"only step {saved}" if saved else "no step"
-                problem = f"{self._name} has already reached step {number}, but {self._file.path.parent} has {found}"
-                raise steps_error("STATE_LOST", f"{problem} of {self._worker}; use its latest folder, or {NEW_NAME}")
-        numbers = {number for number, _ in rounds}
-        # A worker may have been killed before it started its saved step. The step before that then still exists.
-        if saved and saved not in numbers and (saved + 1 in numbers or (saved > 1 and saved - 1 not in numbers)):
-            problem = f"step {saved} of {self._name} has expired, was deleted, or is in another cluster"
-            raise steps_error("RUN_EXPIRED", f"{problem}; check the endpoints, or {NEW_NAME}")
+    def _save(self, step: SavedStep) -> None:
+        self._file.save(step)
+        self._saved_state = step.state
 
-    def _send(self, step: SavedStep) -> None:
-        """Publishes a saved step. Its rounds follow each other, so a share of one open round is enough."""
-        id = f"{self._name}/step-{step.number}"
-        plain = self._exchange(f"{id}-public", self._notes_spec, [(self._worker.encode(), step.note)])
-        listed = self._client.pairs(plain, bytes)
-        notes = {worker: json.loads(listed[worker]) for worker in self._workers}
-        for worker, note in notes.items():
-            if step.number == 1 and (other := _differences(note, self._agreed)):
-                problem = f"{worker} and {self._worker} have different {other}"
-                raise steps_error("WORKERS_DISAGREE", f"{problem}; make them equal, and {NEW_NAME}")
-        # Every worker has now saved this step, so none will repeat an earlier one.
-        old = f"{self._name}/step-{step.number - 2}"
-        ids = (old, f"{old}-public") if step.number > 2 and self._worker == self._workers[0] else ()
-        deletions = [self._deleter._native.delete_round(each) for each in ids]
-        round = self._exchange(id, self._spec, step.pairs)
-        for deletion in deletions:
-            try:
-                result(deletion)
-            except SilhouetteError as error:
-                if error.reason == "FORBIDDEN":
-                    advice = "give it the role coordinator, or pass a client with that role as deleter, and resume"
-                    raise steps_error("FORBIDDEN", f"{self._worker} may not delete {old}; {advice}") from error
-                if error.reason != "ROUND_NOT_FOUND":
-                    raise
-        self.step, self.state, self._round = step.number, step.state, with_row_type(round, self._spec)
-        self.public = {worker: note["public"] for worker, note in notes.items()}
+    def _join(self, saved: SavedStep | None) -> None:
+        uid, number = (saved.uid, saved.number) if saved else (None, 0)
+        self._session = result(Session.join(self._client._native, self._name, self._worker, self._spec, uid, number))
+        if not saved:
+            self._history_path.unlink(missing_ok=True)
+            return
+        LOG.info("continuing from step %d", saved.number)
+        if uid is None:
+            self._save(replace(saved, uid=self._session.uid))
+        self._send(self._session, saved, computing=0, saving=0)
 
-    def _exchange(self, id: str, spec: RoundSpec, pairs: list[tuple[bytes, bytes]]) -> Round:
-        round = result(self._client._native.exchange(id, spec, self._worker, pairs, "bytes"))
-        if round.workers_published < round.workers_expected:
-            missing = ", ".join(worker for worker in self._workers if worker not in round.workers)
-            raise steps_error("ROUND_INCOMPLETE", f"{id} was sealed without {missing}; {NEW_NAME}")
-        return round
+    def _send(self, session: Session, step: SavedStep, computing: float, saving: float) -> None:
+        if self._spec.array is None:
+            ready = result(session.publish(step.number, step.pairs, step.note, self._timeout))
+        else:
+            ready = result(session.publish_array(step.number, step.array, step.note, self._timeout))
+        public = {worker: _notes.decode(note) for worker, note in ready["notes"] if note is not None}
+        if len(public) < len(ready["notes"]):
+            public = _migration.read_public(self._client, ready["round"].id, [worker for worker, _ in ready["notes"]])
+        self.step, self.state, self.public, self.counted = ready["number"], step.state, public, ready["counted"]
+        self._round, self._arrays = with_row_type(ready["round"], self._spec.round), ready["arrays"]
+        if not self.counted:
+            advice = "if that keeps happening, the run needs a longer grace_period"
+            LOG.warning("step %d of %s was sealed without %s; %s", step.number, self._name, self._worker, advice)
+        if self.step > step.number:
+            LOG.warning("%s skips to step %d of %s", self._worker, self.step, self._name)
+        record = StepRecord(
+            step=self.step,
+            present=self.present,
+            counted=self.counted,
+            public=public,
+            bytes_sent=ready["bytes_sent"],
+            bytes_received=ready["bytes_received"],
+            computing=computing,
+            saving=saving,
+            sending=ready["sending"],
+            waiting=ready["waiting"],
+        )
+        _history.append(self._history_path, record)
 
-
-def _json(content: object) -> str:
-    def convert(value: object) -> object:
-        if isinstance(value, np.generic | np.ndarray):
-            return value.tolist()
-        raise TypeError(f"settings are published as JSON, which has no {type(value).__name__}")
-
-    return json.dumps(content, separators=(",", ":"), default=convert)
+    def _restore_result(self, saved: SavedStep, outcome: dict[str, Any]) -> None:
+        """Takes on a saved result, and tells the nodes, who may not have heard of it yet."""
+        self.step, self.state, self._arrays = saved.number, saved.state, saved.array
+        self.public, self.counted, self.finished, self._session = outcome["public"], outcome["counted"], True, None
+        try:
+            result(finish_run(self._client._native, saved.uid or "", self._worker))
+        except SilhouetteError as error:
+            # The result is safe, and must not be lost to the caller.
+            LOG.warning("%s stays in the cluster until it expires, or this worker resumes: %s", self._name, error)
+        self._file.unlock()
 
 
-def _numbers(public: Iterable[float]) -> list[float]:
-    if isinstance(public, Iterable) and not isinstance(public, bytes | Mapping):
-        numbers = [each.item() if isinstance(each, np.generic) else each for each in public]
-        if all(isinstance(each, int | float) for each in numbers):
-            return numbers
-    raise TypeError("public is a list of numbers, such as [change]")
+def _is_failure(error: BaseException | None) -> bool:
+    """Returns whether the other workers should stop because of this. They had better wait out a cluster's outage."""
+    if isinstance(error, SilhouetteError):
+        return not (error.is_retryable or error.reason in NOT_THIS_WORKERS_FAULT)
+    return error is not None and not (isinstance(error, SystemExit) and not error.code)
 
 
 def _checked_state(state: bytes) -> bytes:
@@ -263,27 +370,3 @@ def _checked_state(state: bytes) -> bytes:
         advice = "convert it, as with array.tobytes() or json.dumps(state).encode()"
         raise TypeError(f"state is bytes, not {type(state).__name__}; {advice}")
     return state
-
-
-def _digests(inputs: Iterable[str | os.PathLike[str]]) -> list[str]:
-    if isinstance(inputs, str | os.PathLike):
-        raise TypeError("inputs is a list of paths, such as [path]")
-    digests = []
-    for path in map(Path, inputs):
-        # Reading a pipe would leave nothing for the program.
-        if path.exists() and not path.is_file():
-            raise ValueError(f"the input {path} is not a regular file; list the files of a folder, and save a pipe")
-        with path.open("rb") as file:
-            digests.append(hashlib.file_digest(file, "sha256").hexdigest())
-    return digests
-
-
-def _differences(theirs: Mapping[str, Any], ours: Mapping[str, Any]) -> str:
-    """Names what differs, as in `settings (rate: 0.1 and 0.2)`. It shows no digest of an input."""
-    found = ["inputs"] if theirs.get("inputs") != ours.get("inputs") else []
-    for part, title in (("settings", "settings"), ("spec", "options in the spec")):
-        for key in sorted(theirs[part].keys() | ours[part].keys()):
-            one, other = (json.dumps(each[part].get(key), sort_keys=True) for each in (theirs, ours))
-            if one != other:
-                found.append(f"{title} ({key}: {one} and {other})")
-    return ", ".join(found)

@@ -1,5 +1,6 @@
 """What runs share, whether their calls are waited for or awaited."""
 
+import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -7,7 +8,7 @@ from decimal import Decimal
 from difflib import get_close_matches
 from typing import Any
 
-from silhouette_client import Client, ConnectionOptions, _native
+from silhouette_client import Client, ConnectionOptions, _native, _settings
 from silhouette_client import connect as connect_client
 from silhouette_client.node import is_own_node
 
@@ -192,7 +193,7 @@ def join(
     """Joins a run on a cluster."""
     if queries is not None and queries < 1:
         raise ValueError("queries is a number from 1")
-    endpoints = endpoints if endpoints is None or isinstance(endpoints, str) else list(endpoints)
+    endpoints = _settings.endpoints(endpoints, os.environ)
     if "trust" not in options and is_own_node(endpoints):
         options["trust"] = "any-node"
     client, progress = connect_client(endpoints, **options), _native.Progress()

@@ -11,7 +11,7 @@ use silhouette_tls::{ANY_NAME, Grant, Rights, Role};
 use super::{Facts, principal::Principal};
 use crate::{
     error::{ApiError, RoundName},
-    ids::{RoundId, RoundUid, WorkerName},
+    ids::{RoundId, RoundUid, RunName, WorkerName},
     state::{Round, RoundSpec, State},
 };
 
@@ -251,8 +251,29 @@ impl Caller {
     pub(crate) fn check_publisher(&self, state: &State, uid: RoundUid, worker: &WorkerName) -> Result<(), ApiError> {
         self.facts.worker(worker);
         self.check_round(state, &RoundName::Uid(uid))?;
-        let round = state.round(uid);
-        let covers = |grant: &Grant| round.as_ref().is_none_or(|round| grant.rights.cover_round(round.id().as_str()));
+        self.check_worker_name(state.round(uid).as_deref().map(Round::id), worker)
+    }
+
+    /// Whether the caller may know that this run exists.
+    pub(crate) fn may_see_run(&self, run: &RunName) -> bool {
+        self.may_see(&run.step_id(1))
+    }
+
+    /// Fails if the caller may not use the first step of this run, whether there is one or not.
+    pub(crate) fn check_run(&self, run: &RunName) -> Result<(), ApiError> {
+        self.facts.detail(format_args!("run {run}"));
+        self.check_example(run.step_id(1).as_str(), format_args!("the rounds of run {run}"))
+    }
+
+    /// Fails if the caller may not publish that step under this name.
+    pub(crate) fn check_run_worker(&self, run: &RunName, worker: &WorkerName) -> Result<(), ApiError> {
+        self.facts.worker(worker);
+        self.check_run(run)?;
+        self.check_worker_name(Some(&run.step_id(1)), worker)
+    }
+
+    fn check_worker_name(&self, round: Option<&RoundId>, worker: &WorkerName) -> Result<(), ApiError> {
+        let covers = |grant: &Grant| round.is_none_or(|round| grant.rights.cover_round(round.as_str()));
         let is_named = |grant: &Grant| match grant.rights.role {
             Role::Node => true,
             Role::Publisher => worker.as_str() == SERIES_WORKER,
@@ -306,15 +327,29 @@ impl Caller {
         further_parts: u32,
     ) -> Result<(), ApiError> {
         let bytes = || state.charge_at_start(spec, further_parts);
-        let outcomes = self
-            .grants_for(id)
-            .map(|grant| check_share(grant, state).and_then(|()| check_quota(grant, state, id, bytes)));
-        outcomes.reduce(Result::or).unwrap_or(Ok(()))
+        self.check_any_grant(id, |grant| {
+            check_open_share(grant, state)?;
+            // A step takes the place of its run.
+            if spec.step.is_none() {
+                check_stored_share(grant, state)?;
+            }
+            check_quota(grant, state, id, bytes)
+        })
+    }
+
+    /// Fails if a new run would exceed the share of rounds of every grant that covers it.
+    pub(crate) fn check_room_for_run(&self, state: &State, run: &RunName) -> Result<(), ApiError> {
+        self.check_any_grant(&run.step_id(1), |grant| check_stored_share(grant, state))
+    }
+
+    /// Succeeds if one of the grants that cover a round passes a check, or if the caller needs none.
+    fn check_any_grant(&self, id: &RoundId, check: impl Fn(&Grant) -> Result<(), ApiError>) -> Result<(), ApiError> {
+        self.grants_for(id).map(check).reduce(Result::or).unwrap_or(Ok(()))
     }
 
     /// Fails if the charge of a round cannot rise by `bytes` within the quota of any grant that covers it.
     pub(crate) fn check_increase(&self, state: &State, id: &RoundId, bytes: u64) -> Result<(), ApiError> {
-        self.grants_for(id).map(|grant| check_quota(grant, state, id, || bytes)).reduce(Result::or).unwrap_or(Ok(()))
+        self.check_any_grant(id, |grant| check_quota(grant, state, id, || bytes))
     }
 
     fn grants_for(&self, id: &RoundId) -> impl Iterator<Item = &Grant> {
@@ -322,17 +357,26 @@ impl Caller {
     }
 }
 
-/// Fails if the rounds of a grant have used up their share of the open rounds, or the same share of all rounds.
-fn check_share(grant: &Grant, state: &State) -> Result<(), ApiError> {
+/// Fails if the rounds of a grant have used up their share of the open rounds.
+fn check_open_share(grant: &Grant, state: &State) -> Result<(), ApiError> {
+    let Some(limit) = grant.open_rounds.map(|count| u64::from(count.get())) else { return Ok(()) };
+    let open = state.unfinished_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
+    if open.count() as u64 >= limit {
+        return Err(ApiError::GrantShareExceeded { are_open: true, limit, rounds: patterns([grant]) });
+    }
+    Ok(())
+}
+
+/// Fails if they have used up the same share of all rounds. A run counts as one, together with its steps.
+fn check_stored_share(grant: &Grant, state: &State) -> Result<(), ApiError> {
     let Some(open_limit) = grant.open_rounds.map(|count| u64::from(count.get())) else { return Ok(()) };
     let limits = state.limits();
     let limit = open_limit * u64::from(limits.max_rounds) / u64::from(limits.max_open_rounds.max(1));
-    let own = || state.live_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
-    let open = state.unfinished_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
-    for (are_open, count, limit) in [(true, open.count(), open_limit), (false, own().count(), limit)] {
-        if count as u64 >= limit {
-            return Err(ApiError::GrantShareExceeded { are_open, limit, rounds: patterns([grant]) });
-        }
+    let covers = |id: &RoundId| grant.rights.cover_round(id.as_str());
+    let rounds = state.live_rounds().filter(|round| round.spec().step.is_none() && covers(round.id()));
+    let runs = state.live_runs(None).filter(|run| covers(&run.name.step_id(1)));
+    if (rounds.count() + runs.count()) as u64 >= limit {
+        return Err(ApiError::GrantShareExceeded { are_open: false, limit, rounds: patterns([grant]) });
     }
     Ok(())
 }
@@ -342,7 +386,8 @@ fn check_quota(grant: &Grant, state: &State, id: &RoundId, bytes: impl FnOnce() 
     let Some(budget) = grant.memory else { return Ok(()) };
     let bytes = bytes();
     let own = state.live_rounds().filter(|round| grant.rights.cover_round(round.id().as_str()));
-    let limit = own.fold(budget, |left, round| left.saturating_sub(state.charge_of(round)));
+    let limit =
+        own.fold(budget, |left, round| left.saturating_sub(state.charge_of(round)).saturating_sub(round.note_bytes()));
     if limit >= bytes {
         return Ok(());
     }

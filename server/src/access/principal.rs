@@ -88,6 +88,7 @@ pub(crate) const DOWNLOAD_METHOD: &str = "/silhouette.v1.Retrieval/DownloadEncod
 
 /// The methods that wait for a round, and may bring its table.
 pub(crate) const WATCH_METHOD: &str = "/silhouette.v1.Rounds/WatchRound";
+pub(crate) const WAIT_FOR_STEP_METHOD: &str = "/silhouette.v1.Runs/WaitForStep";
 pub(crate) const EXCHANGE_METHOD: &str = "/silhouette.v1.Rounds/Exchange";
 
 /// Whether the method at this path may be called without credentials and in plaintext.
@@ -109,12 +110,13 @@ fn allowed_roles(path: &str) -> Option<&'static [Role]> {
             | "RaiseVersion" | "SetLimits" | "Revoke" | "LearnPeers" | "SetLogLevel",
         ) => &[Operator, Administrator],
         ("Cluster", "GetDiagnostics" | "InspectState" | "Recover") => &[Administrator],
-        ("Rounds", "GetRound" | "WatchRound" | "ListRounds") => {
+        ("Rounds", "GetRound" | "WatchRound" | "ListRounds") | ("Runs", "GetRun" | "WatchRun" | "ListRuns") => {
             &[Reader, Worker, Publisher, Coordinator, Administrator]
         }
         ("Rounds", "StartRound") => &[Worker, Publisher, Coordinator, Administrator],
         ("Rounds", "PublishValues" | "PublishBatch" | "Exchange" | "AttachManifest") => &[Worker, Publisher],
-        ("Rounds", "SealRound") => &[Coordinator, Administrator],
+        ("Runs", "JoinRun" | "WaitForStep" | "LeaveRun") => &[Worker],
+        ("Rounds", "SealRound") | ("Runs", "DeleteRun") => &[Coordinator, Administrator],
         ("Rounds", "DeleteRound") => &[Publisher, Coordinator, Administrator],
         // A publisher checks the encoding of its list before it signs it.
         ("Retrieval", "GetShape" | "GetHint" | "DownloadEncoding") => &[Reader, Worker, Publisher, Mirror],

@@ -9,9 +9,9 @@ mod manifest;
 mod migration;
 mod publish;
 mod room;
-mod start;
+pub(super) mod start;
 mod upload;
-mod watch;
+pub(super) mod watch;
 
 use std::{pin::Pin, sync::Arc};
 
@@ -41,14 +41,14 @@ use crate::{
 };
 
 /// Messages of a stream to a client.
-type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+pub(super) type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// The service `Rounds` of a node.
 #[derive(Clone)]
 pub struct RoundsService {
-    node: NodeHandle,
-    forwarder: Arc<Forwarder>,
-    starts: Starts,
+    pub(super) node: NodeHandle,
+    pub(super) forwarder: Arc<Forwarder>,
+    pub(super) starts: Starts,
 }
 
 impl RoundsService {
@@ -225,11 +225,11 @@ async fn seal(
     Ok(v1::SealRoundResponse { round: Some(wire::round(&state, find_round(&state, &RoundName::Uid(uid))?)) })
 }
 
-/// Whether a round can still be sealed; an error if it has failed.
+/// Whether a round can still be sealed; an error if it has failed, or is a step that lacks workers.
 fn is_open(state: &State, uid: RoundUid) -> Result<bool, ApiError> {
     let round = find_round(state, &RoundName::Uid(uid))?;
     match round.phase() {
-        Phase::Open => Ok(true),
+        Phase::Open => Ok(state.check_minimum(round).map(|()| true)?),
         Phase::Failed { reason, .. } => Err(ApiError::RoundFailed { id: round.id().clone(), why: reason.clone() }),
         Phase::Sealed(_) | Phase::Ready(_) | Phase::Ended { .. } => Ok(false),
     }
@@ -279,7 +279,7 @@ async fn get(
 }
 
 /// Approximate size of a page in bytes: half the default message limit of gRPC libraries.
-const PAGE_BYTES: usize = 2 << 20;
+pub(super) const PAGE_BYTES: usize = 2 << 20;
 
 /// All rounds, or a page of them, in the order in which they were started.
 async fn list(

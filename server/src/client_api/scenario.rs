@@ -88,6 +88,7 @@ impl Scenario {
             digest,
             chunks_digest: None,
             seeds: None,
+            note: bytes::Bytes::new(),
         });
     }
 

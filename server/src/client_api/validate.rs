@@ -1,13 +1,16 @@
 //! Validates requests. All invalid fields of a request are reported at once.
 
 mod cluster;
+mod runs;
 
 use std::{collections::BTreeSet, fmt::Display, str::FromStr};
 
+use bytes::Bytes;
 pub(super) use cluster::{
     Allocation, BootstrapRequest, ChangeRequest, JoinRequest, PeerAddresses, RaiseRequest, RecoverRequest,
     TransferRequest, cluster_id, comparison_key,
 };
+pub(super) use runs::{LeaveRequest, StepName, joining, run_name, run_uid};
 use silhouette_okvs::ValueLayout;
 use silhouette_proto::{
     RowType, chunks_digest,
@@ -79,12 +82,15 @@ pub(crate) struct StartRequest {
 impl StartRequest {
     /// Reads the request for a round that is to be started now.
     pub(crate) fn for_new_round(request: &v1::StartRoundRequest, state: &State) -> Result<Self, ApiError> {
-        let mut start = Self::read(request, state.limits())?;
+        let mut start = match &request.step {
+            Some(step) => runs::step_start(request, step, state)?,
+            None => Self::read(request, state.limits())?,
+        };
         if state.marks_rounds() {
             start.spec.ceiling = state.ceiling_for(&start.id, &start.spec);
         } else {
             if start.spec.row_type.is_some() {
-                return Err(ApiError::RowTypeNeedsUpgrade);
+                return Err(ApiError::NeedsUpgrade { what: "rows of numbers" });
             }
             start.spec.omissions = None;
         }
@@ -110,6 +116,8 @@ pub(crate) struct Header {
     pub(crate) uid: RoundUid,
     pub(crate) worker: WorkerName,
     pub(crate) upload: UploadId,
+    /// Empty unless the round is the step of a run.
+    pub(crate) note: Bytes,
 }
 
 impl Header {
@@ -118,7 +126,8 @@ impl Header {
         let uid = fields.take("round_uid", uid_of(&header.round_uid));
         let worker = fields.take("worker", header.worker.parse::<WorkerName>());
         let upload = fields.take("upload_id", UploadId::try_from(header.upload_id.as_ref()));
-        let request = uid.zip(worker).zip(upload).map(|((uid, worker), upload)| Self { uid, worker, upload });
+        let note = header.note.clone();
+        let request = uid.zip(worker).zip(upload).map(|((uid, worker), upload)| Self { uid, worker, upload, note });
         fields.finish(request)
     }
 }

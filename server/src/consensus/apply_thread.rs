@@ -23,7 +23,7 @@ use super::{
     snapshots::OutgoingSnapshot,
 };
 use crate::{
-    ids::{LogIndex, ProposalId, RoundUid, WorkerName},
+    ids::{LogIndex, ProposalId, RoundUid, RunUid, WorkerName},
     state::{self, ApplyResult, ChunkKey, Command, Effect, MemberState, Rejection, Reply, State},
     storage::{Fault, StateBatch, StorageError, TolerantReader, changes_configuration},
     transport::Roster,
@@ -167,6 +167,7 @@ impl ApplyThread {
         }
         changed.whole.iter().for_each(|uid| signals.milestone(*uid));
         changed.publications.keys().for_each(|uid| signals.publication(*uid));
+        changed.runs.iter().for_each(|uid| signals.run(*uid));
     }
 
     /// Applies one command. `unwritten` are the chunks that earlier entries of the batch have stored. The batch cannot be written
@@ -326,6 +327,7 @@ struct BatchChanges {
     /// The new chunks, which cannot be read from the disk yet.
     chunks: BTreeMap<ChunkKey, Bytes>,
     shredded: Vec<RoundUid>,
+    runs: BTreeSet<RunUid>,
     has_revoked: bool,
 }
 
@@ -343,6 +345,7 @@ impl BatchChanges {
             Effect::RemoveRound { uid } => batch.remove_round(uid),
             Effect::Shred { uid } => self.shredded.push(uid),
             Effect::SaveRevoked => self.has_revoked = true,
+            Effect::SaveRun { uid } => self.runs.extend([uid]),
         }
         Ok(())
     }
@@ -351,6 +354,7 @@ impl BatchChanges {
         if self.has_revoked {
             batch.save_revoked(state)?;
         }
+        self.runs.iter().try_for_each(|uid| batch.save_run(state, *uid))?;
         for (&uid, workers) in &self.publications {
             match state.live_round(uid) {
                 Some(round) if !self.whole.contains(&uid) => {

@@ -26,7 +26,7 @@ use super::{
 use crate::{
     cache_misses::Misses,
     error::{ApiError, RoundName},
-    ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid},
+    ids::{ClusterId, ClusterTime, LogIndex, MemberId, RoundId, RoundUid, RunUid},
     state::{ChunkKey, Command, Entry, MembershipChange, Reply, RevokedEntries, State},
     storage::{Fault, StorageError, Store, fence::Fence},
     transport::Transport,
@@ -291,6 +291,11 @@ impl Consensus {
     /// entry on a fenced member.
     pub(crate) fn round_changes(&self, uid: RoundUid) -> RoundChanges {
         self.inner.shared.round_signals.subscribe(uid)
+    }
+
+    /// Like [`Consensus::round_changes`], for a run.
+    pub(crate) fn run_changes(&self, uid: RunUid) -> watch::Receiver<()> {
+        self.inner.shared.round_signals.subscribe_to_run(uid)
     }
 
     /// The revocations that this member has applied.

@@ -1,11 +1,11 @@
-//! Wakes the watches of the rounds that have changed. Each worker watches its round, so waking all watches for every entry would
+//! Wakes the watches of the rounds and runs that have changed. Each worker watches its round, so waking all watches for every entry would
 //! cost the square of the number of rounds under way.
 
 use std::array;
 
 use tokio::sync::watch;
 
-use crate::ids::RoundUid;
+use crate::ids::{RoundUid, RunUid};
 
 /// Rounds whose random uids begin with the same byte share their signals. So no signal ever has to be created or removed, and
 /// a watch is only rarely woken for another round.
@@ -15,6 +15,7 @@ pub(super) struct RoundSignals(Box<[Signals; 256]>);
 struct Signals {
     any_change: watch::Sender<()>,
     milestone: watch::Sender<()>,
+    run: watch::Sender<()>,
 }
 
 /// Signals that a round may have changed. Their receiver has to look at the state.
@@ -33,27 +34,39 @@ impl Default for RoundSignals {
 
 impl RoundSignals {
     pub(super) fn subscribe(&self, uid: RoundUid) -> RoundChanges {
-        let Signals { any_change, milestone } = self.of(uid);
+        let Signals { any_change, milestone, .. } = self.of(uid.0);
         RoundChanges { any: any_change.subscribe(), milestones: milestone.subscribe() }
+    }
+
+    pub(super) fn subscribe_to_run(&self, uid: RunUid) -> watch::Receiver<()> {
+        self.of(uid.0).run.subscribe()
+    }
+
+    /// Signals a change of a run.
+    pub(super) fn run(&self, uid: RunUid) {
+        self.of(uid.0).run.send_replace(());
     }
 
     /// Signals a change of a worker's publication.
     pub(super) fn publication(&self, uid: RoundUid) {
-        self.of(uid).any_change.send_replace(());
+        self.of(uid.0).any_change.send_replace(());
     }
 
     /// Signals any other change of a round.
     pub(super) fn milestone(&self, uid: RoundUid) {
-        self.of(uid).send();
+        self.of(uid.0).send();
     }
 
     /// Signals something that concerns every watch.
     pub(super) fn all(&self) {
-        self.0.iter().for_each(Signals::send);
+        for signals in &self.0 {
+            signals.send();
+            signals.run.send_replace(());
+        }
     }
 
-    fn of(&self, uid: RoundUid) -> &Signals {
-        &self.0[usize::from(uid.0[0])]
+    fn of(&self, uid: [u8; 16]) -> &Signals {
+        &self.0[usize::from(uid[0])]
     }
 }
 

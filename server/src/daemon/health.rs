@@ -17,8 +17,13 @@ use tonic_health::{
 use crate::readiness::{Membership, Observation};
 
 /// The services that have a status. The empty name stands for the whole node.
-const SERVICES: [&str; 4] =
-    ["", v1::rounds_server::SERVICE_NAME, v1::retrieval_server::SERVICE_NAME, v1::cluster_server::SERVICE_NAME];
+const SERVICES: [&str; 5] = [
+    "",
+    v1::rounds_server::SERVICE_NAME,
+    v1::runs_server::SERVICE_NAME,
+    v1::retrieval_server::SERVICE_NAME,
+    v1::cluster_server::SERVICE_NAME,
+];
 
 /// Updates the statuses of the health service.
 #[derive(Debug)]
@@ -41,12 +46,12 @@ impl HealthReports {
         let serves = !observation.draining && observation.disk_fault.is_none() && observation.fence.is_none();
         let held = serves && observation.held_rounds > 0;
         let administers = !matches!(observation.membership, Membership::Starting);
-        self.report([ready, serves && knows_leader, held, administers]).await;
+        self.report([ready, serves && knows_leader, serves && knows_leader, held, administers]).await;
     }
 
     /// Updates all statuses of a mirror, which serves only `Retrieval`.
     pub(crate) async fn update_mirror(&mut self, ready: bool) {
-        self.report([ready, false, ready, false]).await;
+        self.report([ready, false, false, ready, false]).await;
     }
 
     async fn report(&mut self, serving: [bool; SERVICES.len()]) {

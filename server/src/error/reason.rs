@@ -16,6 +16,7 @@ impl ApiError {
             | Self::SeriesNotFound { .. }
             | Self::NotMirrored { .. }
             | Self::SeriesNotMirrored { .. } => Reason::RoundNotFound,
+            Self::RunNotFound { .. } => Reason::RunNotFound,
             Self::Mirror | Self::OnlyAtNodes { .. } => Reason::Mirror,
             Self::RoundNotReady { .. } => Reason::RoundNotReady,
             Self::RoundFailed { .. } => Reason::RoundFailed,
@@ -62,7 +63,7 @@ impl ApiError {
             Self::ChangeInFlight { .. } => Reason::ChangeInFlight,
             Self::MemberActive { .. } => Reason::MemberActive,
             Self::NotAnotherVoter { .. } => Reason::MemberNotFound,
-            Self::VersionUnsupported { .. } | Self::RowTypeNeedsUpgrade => Reason::VersionUnsupported,
+            Self::VersionUnsupported { .. } | Self::NeedsUpgrade { .. } => Reason::VersionUnsupported,
             Self::MemberUnreachable { .. } => Reason::MemberUnreachable,
         }
     }
@@ -98,6 +99,16 @@ const fn of_rejection(rejection: &Rejection) -> Reason {
         Rejection::PublicationDiffers { .. } => Reason::PublicationDiffers,
         Rejection::PublicationIncomplete { .. } => Reason::PublicationIncomplete,
         Rejection::WorkerNotExpected { .. } => Reason::WorkerNotExpected,
+        Rejection::RunUnknown | Rejection::RunEnded { .. } | Rejection::StepGone { .. } => Reason::RunExpired,
+        Rejection::StepFailed { .. } => Reason::RoundFailed,
+        Rejection::RoundOfRun { .. } => Reason::RoundOfRun,
+        Rejection::WorkersDisagree { .. } => Reason::WorkersDisagree,
+        Rejection::StateLost { .. } => Reason::StateLost,
+        Rejection::StepClosed { .. } => Reason::StepClosed,
+        Rejection::StepTooEarly { .. } => Reason::StepTooEarly,
+        Rejection::StepIncomplete { .. } => Reason::RoundIncomplete,
+        Rejection::WorkersFailed { .. } => Reason::WorkerFailed,
+        Rejection::WorkersFinished { .. } => Reason::WorkerFinished,
         Rejection::ClusterForming => Reason::ClusterForming,
         // The round changed faster than it could be planned, so a retry may well succeed.
         Rejection::PlanOutdated { .. } | Rejection::MustGrow { .. } => Reason::Busy,

@@ -45,6 +45,7 @@ impl ApiError {
             | Self::RoundPlain { id }
             | Self::HashedNotAccepted { id }
             | Self::DownloadsForbidden { id } => vec![("roundId", id.to_string())],
+            Self::RunNotFound { run, .. } => vec![("run", run.clone())],
             Self::SeriesNotFound { series } | Self::NotPublic { series, .. } => vec![("series", series.to_string())],
             Self::NotMirrored { round, is_excluded } => [of_round(round), at_mirror(*is_excluded)].concat(),
             Self::SeriesNotMirrored { series, is_excluded } => {
@@ -130,7 +131,7 @@ impl ApiError {
             Self::VersionUnsupported { member, version } => {
                 vec![("memberId", member.to_string()), ("version", version.to_string())]
             }
-            Self::RowTypeNeedsUpgrade => vec![("version", MARKS_VERSION.to_string())],
+            Self::NeedsUpgrade { .. } => vec![("version", MARKS_VERSION.to_string())],
             Self::MemberUnreachable { member, why } => vec![("memberId", member.to_string()), ("why", why.clone())],
             Self::WrongInstance { ours } => vec![("instanceId", ours.to_string())],
         }
@@ -180,9 +181,18 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
         Rejection::RoundClosed { id, phase } | Rejection::RoundNotReady { id, phase } => {
             vec![("roundId", id.to_string()), ("phase", phase.to_string())]
         }
-        Rejection::RoundIdRetired { id } | Rejection::ListInService { id } | Rejection::TableTooLarge { id } => {
-            vec![("roundId", id.to_string())]
-        }
+        Rejection::RoundIdRetired { id }
+        | Rejection::ListInService { id }
+        | Rejection::TableTooLarge { id }
+        | Rejection::StepGone { id }
+        | Rejection::StepClosed { id }
+        | Rejection::StepTooEarly { id }
+        | Rejection::StepIncomplete { id, .. }
+        | Rejection::WorkersFailed { id, .. }
+        | Rejection::WorkersFinished { id, .. }
+        | Rejection::RoundOfRun { id, .. } => vec![("roundId", id.to_string())],
+        Rejection::StepFailed { id, why } => vec![("roundId", id.to_string()), ("why", why.clone())],
+        Rejection::RunEnded { name, .. } => vec![("run", name.to_string())],
         Rejection::SeriesMixed { series, is_hashed } => {
             vec![("series", series.clone()), ("hashed", is_hashed.to_string())]
         }
@@ -236,10 +246,14 @@ fn of_rejection(rejection: &Rejection) -> Metadata {
         Rejection::KeyConflict { key, worker } => {
             encoded(key).into_iter().chain([("worker", worker.to_string())]).collect()
         }
-        Rejection::WorkerNotExpected { worker, id } => {
+        Rejection::WorkerNotExpected { worker, id } | Rejection::StateLost { worker, id, .. } => {
             vec![("worker", worker.to_string()), ("roundId", id.to_string())]
         }
-        Rejection::ClusterForming | Rejection::PlanOutdated { .. } | Rejection::MustGrow { .. } => Vec::new(),
+        Rejection::ClusterForming
+        | Rejection::RunUnknown
+        | Rejection::WorkersDisagree { .. }
+        | Rejection::PlanOutdated { .. }
+        | Rejection::MustGrow { .. } => Vec::new(),
         Rejection::MemberNotFound { member }
         | Rejection::MemberRemoved { member }
         | Rejection::NotCaughtUp { member }

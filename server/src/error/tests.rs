@@ -16,13 +16,11 @@ fn worker() -> WorkerName {
     "w0".parse().expect("a worker's name")
 }
 
-/// One error of every kind, as a user may see it.
-fn samples() -> Vec<ApiError> {
+fn rejections() -> Vec<Rejection> {
     let (uid, member, phase) = (RoundUid([7; 16]), MemberId(4), PhaseName::Sealed);
-    let (sequence, pair, bytes, limit, index) = (1, 2, 3, 4, LogIndex(9));
-    let ours: ClusterId = "c".parse().expect("a cluster id");
+    let (sequence, pair, bytes, limit) = (1, 2, 3, 4);
     let key = UserKey::new(b"secret");
-    let rejections = [
+    vec![
         Rejection::RoundNotFound { uid },
         Rejection::RoundClosed { id: id(), phase },
         Rejection::RoundIdRetired { id: id() },
@@ -59,7 +57,22 @@ fn samples() -> Vec<ApiError> {
         Rejection::NotCaughtUp { member },
         Rejection::MemberBudgetTooSmall { member, budget: 1, needed: 2 },
         Rejection::ChangeUnsafe { why: "it would have two voters".to_owned() },
-    ];
+        Rejection::RunUnknown,
+        Rejection::RoundOfRun { id: id(), name: "run".parse().expect("a run's name") },
+        Rejection::WorkersDisagree { why: "they have different settings".to_owned() },
+        Rejection::StateLost { id: id(), worker: worker(), saved: 1 },
+        Rejection::StepClosed { id: id() },
+        Rejection::StepTooEarly { id: id() },
+        Rejection::StepIncomplete { id: id(), published: 1, needed: 2 },
+        Rejection::WorkersFailed { id: id(), workers: vec![worker()] },
+        Rejection::WorkersFinished { id: id(), workers: vec![worker()] },
+    ]
+}
+
+/// One error of every kind, as a user may see it.
+fn samples() -> Vec<ApiError> {
+    let (member, phase, index) = (MemberId(4), PhaseName::Sealed, LogIndex(9));
+    let ours: ClusterId = "c".parse().expect("a cluster id");
     let own = [
         ApiError::TlsRequired,
         ApiError::TlsEndedEarly,
@@ -111,11 +124,12 @@ fn samples() -> Vec<ApiError> {
         ApiError::MemberActive { member, silence: Duration::from_millis(1_200) },
         ApiError::NotAnotherVoter { member },
         ApiError::VersionUnsupported { member, version: 2 },
-        ApiError::RowTypeNeedsUpgrade,
+        ApiError::NeedsUpgrade { what: "runs" },
+        ApiError::RunNotFound { run: "run".to_owned(), end: None },
         ApiError::MemberUnreachable { member, why: "connection refused".to_owned() },
     ];
     let limits = NodeLimit::ALL.map(|limit| ApiError::LimitReached { limit, allowed: 7 });
-    rejections.into_iter().map(ApiError::from).chain(own).chain(limits).collect()
+    rejections().into_iter().map(ApiError::from).chain(own).chain(limits).collect()
 }
 
 fn screaming(code: Code) -> String {

@@ -1,5 +1,5 @@
-//! The replicated state on disk: a cluster record, a record and an encrypted secret per round, encrypted chunks, and
-//! the index up to which all of it was applied.
+//! The replicated state on disk: a cluster record, a record per run, a record and an encrypted secret per round, encrypted
+//! chunks, and the index up to which all of it was applied.
 
 use std::{collections::BTreeSet, mem};
 
@@ -12,14 +12,14 @@ use zeroize::Zeroizing;
 use super::{
     Keyring, StorageError, Store,
     chunks::{TolerantReader, chunk_location},
-    database::{Batch, Database, Family},
+    database::{Batch, Database, Family, Record},
     fence::Fence,
     journal::{Page, page_key},
     payloads::PayloadKey,
 };
 use crate::{
-    ids::{ClusterId, LogIndex, RoundUid, Term, WorkerName},
-    state::{ChunkKey, ClusterRecord, Round, RoundRecord, RoundSecret, State, StoredRounds},
+    ids::{ClusterId, LogIndex, RoundUid, RunUid, Term, WorkerName},
+    state::{ChunkKey, ClusterRecord, Round, RoundRecord, RoundSecret, RunRecord, State, StoredRounds},
 };
 
 /// Key of the cluster record.
@@ -35,6 +35,9 @@ const REVOKED: &[u8] = b"revoked";
 const ROUND: &[u8] = b"round/";
 /// The first key after all of those.
 const AFTER_ROUNDS: &[u8] = b"round0";
+
+/// Prefix of the keys of run records.
+const RUN: &[u8] = b"run/";
 
 /// Prefix of the keys of round secrets.
 const SECRET: &[u8] = b"secret/";
@@ -79,7 +82,7 @@ impl StateBatch<'_> {
         self.released.extend(self.store.log().payloads().release(key));
     }
 
-    /// Stores a round's record and its encrypted secret. Once the round is shredded, that has only its receipts, which are encrypted
+    /// Stores a round's record and its encrypted secret. Once the round is shredded, that has only its receipts and notes, which are encrypted
     /// with the key of its encoding, and so are destroyed when it ends.
     pub(crate) fn save_round(&mut self, uid: RoundUid, round: &Round) -> Result<(), StorageError> {
         self.put_record(&round.record)?;
@@ -133,6 +136,16 @@ impl StateBatch<'_> {
     pub(crate) fn save_revoked(&mut self, state: &State) -> Result<(), StorageError> {
         if !state.revoked().is_empty() {
             self.batch.put(Family::Rounds, REVOKED, &encode("revocations", &**state.revoked())?);
+        }
+        Ok(())
+    }
+
+    /// Stores a run's record as it is in the state, or removes it.
+    pub(crate) fn save_run(&mut self, state: &State, uid: RunUid) -> Result<(), StorageError> {
+        let key = [RUN, &uid.0].concat();
+        match state.run_record(uid) {
+            Some(record) => self.batch.put(Family::Rounds, &key, &encode("run", record)?),
+            None => self.batch.delete(Family::Rounds, &key),
         }
         Ok(())
     }
@@ -209,7 +222,9 @@ impl Store {
         }
         let (state, damage) = self.restore_state(record, rounds)?;
         let revoked = database.get(Family::Rounds, REVOKED)?.map(|stored| decode("revocations", &stored));
-        let state = state.with_revoked(revoked.transpose()?.unwrap_or_default());
+        let runs: Result<Vec<RunRecord>, _> =
+            with_prefix(database, RUN).map(|stored| decode("run", &stored?.1)).collect();
+        let state = state.with_revoked(revoked.transpose()?.unwrap_or_default()).with_runs(runs?);
         if state.cluster_id() != cluster {
             let [found, wanted] = [state.cluster_id(), cluster].map(|cluster| format!("cluster {cluster}"));
             return Err(StorageError::OtherIdentity { found, wanted });
@@ -260,6 +275,7 @@ impl Store {
             contents.save_round(round.uid(), round)?;
         }
         contents.save_revoked(state)?;
+        state.run_records().try_for_each(|record| contents.save_run(state, record.uid()))?;
         let (index, term) = (LogIndex(applied.index), Term(applied.term));
         let mut batch = contents.batch;
         put_cluster(&mut batch, state, applied)?;
@@ -328,15 +344,23 @@ impl Store {
 pub(super) fn round_records(
     database: &Database,
 ) -> impl Iterator<Item = Result<(RoundUid, bool, Vec<u8>), StorageError>> {
-    let records = database.scan(Family::Rounds, ROUND);
-    let records = records.take_while(|record| !matches!(record, Ok((key, _)) if !key.starts_with(ROUND)));
-    records.map(|record| {
+    with_prefix(database, ROUND).map(|record| {
         let (key, value) = record?;
         let uid = RoundUid::try_from(&key[ROUND.len()..]).map_err(StorageError::damaged("round"))?;
         let damaged = || StorageError::Damaged { record: "round", why: "it is empty".to_owned() };
         let (&mark, record) = value.split_first().ok_or_else(damaged)?;
         Ok((uid, mark == SHREDDED, record.to_vec()))
     })
+}
+
+/// The keys of the state that begin like this, with their values.
+fn with_prefix<'a>(
+    database: &'a Database,
+    prefix: &'a [u8],
+) -> impl Iterator<Item = Result<Record, StorageError>> + 'a {
+    database
+        .scan(Family::Rounds, prefix)
+        .take_while(|record| !matches!(record, Ok((key, _)) if !key.starts_with(prefix)))
 }
 
 /// Index up to which the state was applied; 0 before the first entry.

@@ -72,6 +72,7 @@ fn publish(worker: &str) -> Command {
         digest: Some(Digest(silhouette_proto::content_digest(&mut []))),
         chunks_digest: None,
         seeds: None,
+        note: bytes::Bytes::new(),
     }
 }
 

@@ -17,6 +17,7 @@ mod requests;
 mod retrieval;
 mod round_counts;
 mod rounds;
+mod run_counts;
 mod system;
 
 use std::{fmt, sync::Arc, time::Duration};

@@ -3,18 +3,23 @@
 mod deletion;
 mod hashed_lists;
 mod members;
+mod migration;
 mod publish;
 mod report;
+mod runs;
+mod steps;
 
 use std::{borrow::Cow, collections::BTreeMap, mem};
 
 use bytes::Bytes;
 use publish::Decision;
+pub use runs::Admission;
 
 use super::{
-    ApplyResult, ChunkKey, Command, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase, ExpectedWorkers, Limits,
-    Phase, PhaseName, Publication, Rejection, Reply, RestoreError, Round, RoundRecord, RoundSecret, RoundSpec, Sealing,
-    Seeds, State, chunk_reader::ChunkReader, index::KeyIndex, memory::plain_bytes, round::Totals,
+    ApplyResult, ChunkKey, Command, CommittedUpload, Effect, EncodingPlan, EndCause, Entry, ExpectedPhase,
+    ExpectedWorkers, Limits, Note, Phase, PhaseName, Publication, Rejection, Reply, RestoreError, Round, RoundRecord,
+    RoundSecret, RoundSpec, RunEnd, Sealing, Seeds, State, chunk_reader::ChunkReader, index::KeyIndex,
+    memory::plain_bytes, round::Totals,
 };
 use crate::ids::{ClusterTime, LogIndex, MemberId, RoundId, RoundUid, WorkerName};
 
@@ -122,13 +127,13 @@ impl State {
                 let chunk = publish::Chunk { worker, upload, sequence, encoded: pairs };
                 (self.append_chunk(uid, chunk, now, &mut reader), None)
             }
-            Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest, seeds } => {
+            Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest, seeds, note } => {
                 let commit = publish::Commit { worker, upload, chunks, pairs, digest, chunks_digest };
-                (self.commit_publication(uid, commit, &mut reader), seeds)
+                (self.commit_publication(uid, commit, Note { content: note, at: now }, &mut reader), seeds)
             }
-            Command::Publish { uid, worker, upload, pairs, seeds, digest } => {
+            Command::Publish { uid, worker, upload, pairs, seeds, digest, note } => {
                 let chunk = publish::Chunk { worker, upload, sequence: 0, encoded: pairs };
-                (self.publish(uid, chunk, digest, now, &mut reader), Some(seeds))
+                (self.publish(uid, chunk, digest, Note { content: note, at: now }, &mut reader), Some(seeds))
             }
             Command::AbortPublication { uid, worker, upload, idle_since } => {
                 (Ok(self.abort_publication(uid, worker, upload, idle_since)), None)
@@ -179,6 +184,7 @@ impl State {
                 self.check_deletion(uid, unless_in_service, if_kept)?;
                 self.delete_round(uid, changes)
             }
+            Command::Run(command) => self.apply_to_run(command, changes),
             Command::RollBack { from, to } => self.roll_back(from, to, changes),
             Command::AttachManifest { uid, manifest, replaces, parts, expires_ms, pruning } => {
                 if self.check_manifest(uid, &manifest, replaces, &parts)? {
@@ -199,11 +205,14 @@ impl State {
         }
     }
 
-    /// Advances the clock, never back, and frees the names of rounds whose retirement is over.
+    /// Advances the clock, never back, and frees the names of rounds and runs whose retirement is over.
     fn advance_clock(&mut self, time: ClusterTime, changes: &mut Changes) {
         self.cluster.clock = self.cluster.clock.max(time);
         while let Some(uid) = self.remove_reusable() {
             changes.push(Effect::RemoveRound { uid });
+        }
+        while let Some(uid) = self.remove_reusable_run() {
+            changes.push(Effect::SaveRun { uid });
         }
     }
 
@@ -246,6 +255,7 @@ impl State {
             round.is_phase_restored = false;
         }
         self.save(uid, changes);
+        self.follow_phase(uid, changes);
     }
 }
 
@@ -265,6 +275,7 @@ impl State {
         spec: RoundSpec,
         changes: &mut Changes,
     ) -> Result<Reply, Rejection> {
+        self.check_not_of_run(&id, &spec)?;
         if let Some(round) = self.round_by_id(&id) {
             round.spec().check_repeated_start(&id, &spec)?;
             let uid = round.uid();
@@ -303,6 +314,7 @@ impl State {
     /// Rejects a round that does not exist yet, unless it can be started at `now`. A leader asks this before it proposes the start,
     /// so that a refusal takes neither a log entry nor a key.
     pub fn check_new_round(&self, id: &RoundId, spec: &RoundSpec, now: ClusterTime) -> Result<(), Rejection> {
+        spec.step.map_or(Ok(()), |step| self.check_next_step(step))?;
         if self.is_retired(id, now) {
             return Err(Rejection::RoundIdRetired { id: id.clone() });
         }
@@ -315,20 +327,29 @@ impl State {
         }
         self.check_series(id, spec)?;
         self.check_seed(id, spec)?;
-        self.check_room(1)?;
+        // A step takes its run's place. Otherwise a full cluster would stall the runs that are about to make room.
+        self.check_room(usize::from(spec.step.is_none()))?;
         self.check_memory(id, spec, 0)
     }
 
     /// Rejects this many new rounds, of which one is open at a time, if the cluster would have too many.
     fn check_room(&self, rounds: usize) -> Result<(), Rejection> {
-        let &Limits { max_rounds, max_open_rounds, .. } = self.limits();
-        if self.live_round_count() + rounds > max_rounds as usize {
-            return Err(Rejection::TooManyRounds { limit: max_rounds });
-        }
+        self.check_stored_room(rounds)?;
+        let &Limits { max_open_rounds, .. } = self.limits();
         if self.unfinished_round_count() >= max_open_rounds as usize {
             return Err(Rejection::TooManyOpenRounds { limit: max_open_rounds });
         }
         Ok(())
+    }
+
+    /// Rejects this many new rounds or runs, if the cluster would have too many.
+    fn check_stored_room(&self, new: usize) -> Result<(), Rejection> {
+        let limit = self.limits().max_rounds;
+        if new > 0 && self.stored_count() + new > limit as usize {
+            Err(Rejection::TooManyRounds { limit })
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -343,7 +364,7 @@ impl State {
         let (version, now, max_reseals) = (self.encoding_version(), self.clock(), self.limits().max_reseals);
         let round = self.live_round(uid).ok_or(Rejection::RoundNotFound { uid })?;
         let sealed_at = match round.phase() {
-            Phase::Open if reseal == 0 => now,
+            Phase::Open if reseal == 0 => self.check_minimum(round).map(|()| now)?,
             Phase::Sealed(sealing)
                 if reseal == sealing.reseal + 1
                     && reseal <= max_reseals
@@ -437,8 +458,11 @@ impl State {
         }
         let kept = round.published().filter(|_| round.spec().keeps_receipts());
         let receipts = kept.map(|(worker, published)| (worker.clone(), published.digest)).collect();
+        let note =
+            |(worker, published): (&WorkerName, &CommittedUpload)| Some((worker.clone(), published.note.clone()?));
+        let notes = round.published().filter_map(note).collect();
         round.drop_secret(changes);
-        round.secret.receipts = receipts;
+        (round.secret.receipts, round.secret.notes) = (receipts, notes);
         round.record.shredded = true;
         changes.push(Effect::Shred { uid });
         self.save(uid, changes);
@@ -470,8 +494,12 @@ impl State {
     }
 
     fn delete_round(&mut self, uid: RoundUid, changes: &mut Changes) -> Result<Reply, Rejection> {
-        self.round(uid).ok_or(Rejection::RoundNotFound { uid })?;
+        let step = self.round(uid).ok_or(Rejection::RoundNotFound { uid })?.spec().step;
         self.end_list(uid, EndCause::Deleted, changes);
+        // A run cannot go on without its newest step.
+        if let Some(step) = step.filter(|step| self.live_run(step.run).is_ok_and(|run| step.number >= run.step)) {
+            self.end_run(step.run, RunEnd::Deleted, changes);
+        }
         Ok(Reply::Done)
     }
 

@@ -120,8 +120,14 @@ impl State {
         Some(under_way.fold(self.ceiling()?, u64::saturating_sub))
     }
 
+    /// Memory for the records of rounds and runs, and for the notes of steps.
     fn memory_of_records(&self) -> u64 {
-        self.live_round_count() as u64 * RECORD_BYTES
+        self.live_round_count() as u64 * RECORD_BYTES + self.runs.memory_bytes() + self.lookup.sums().note_bytes()
+    }
+
+    /// The same as a number of rounds, for comparing it with the [limit](Self::record_limit).
+    pub fn record_count(&self) -> u64 {
+        self.memory_of_records() / RECORD_BYTES
     }
 
     /// Memory that the lists in service take on each member.

@@ -8,9 +8,12 @@ use serde::{Deserialize, Serialize};
 use super::{
     encoding_plan::{EncodingPlan, Seeds},
     member::MemberRecord,
+    run::{Attendance, RunSpec},
     spec::RoundSpec,
 };
-use crate::ids::{ClusterTime, Digest, InstanceId, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName};
+use crate::ids::{
+    ClusterTime, Digest, InstanceId, LogIndex, MemberId, RoundId, RoundUid, RunName, RunUid, UploadId, WorkerName,
+};
 
 /// One entry of the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +76,9 @@ pub enum Command {
         /// They seal the round if this publication completes it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         seeds: Option<Seeds>,
+        /// Only the step of a run has one.
+        #[serde(default, skip_serializing_if = "Bytes::is_empty")]
+        note: Bytes,
     },
     /// Stages the only chunk of a publication, and commits it.
     Publish {
@@ -86,6 +92,9 @@ pub enum Command {
         /// `silhouette_proto::content_digest` of the pairs, if the round keeps receipts.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         digest: Option<Digest>,
+        /// As in [`Command::CommitPublication`].
+        #[serde(default, skip_serializing_if = "Bytes::is_empty")]
+        note: Bytes,
     },
     /// Below cluster version 9: gives a round that has started small its whole reservation, if that fits.
     Grow { uid: RoundUid },
@@ -166,6 +175,49 @@ pub enum Command {
     },
     /// Deletes the list in service and all unfinished ones, if readers then get `to`.
     RollBack { from: RoundUid, to: RoundUid },
+    /// From cluster version 9 on.
+    Run(RunCommand),
+}
+
+/// A change of a run. None of them holds a secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RunCommand {
+    /// Begins a worker's session. If that creates the run, it gets `new_uid`.
+    Join {
+        new_uid: RunUid,
+        joining: Box<Joining>,
+    },
+    /// Ends a worker's session, as stopped, failed or finished.
+    Leave {
+        uid: RunUid,
+        worker: WorkerName,
+        session: LogIndex,
+        how: Attendance,
+    },
+    /// An absent worker has sent a step too late, so the next step waits for it again.
+    Return {
+        uid: RunUid,
+        worker: WorkerName,
+    },
+    Delete {
+        uid: RunUid,
+    },
+    /// Ends a run that has not changed for too long.
+    Expire {
+        uid: RunUid,
+    },
+}
+
+/// What a worker says when it joins a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Joining {
+    pub name: RunName,
+    pub worker: WorkerName,
+    pub spec: RunSpec,
+    /// The run that its saved step belongs to. A worker of release 0.10 has saved none.
+    pub saved_uid: Option<RunUid>,
+    /// 0 if it has saved no step.
+    pub saved_step: u64,
 }
 
 /// Asks for the deletion of the lists before a new one.
@@ -246,7 +298,7 @@ impl Command {
     }
 
     /// All kinds of commands.
-    pub const KINDS: [&'static str; 24] = [
+    pub const KINDS: [&'static str; 29] = [
         "tick",
         "allocate_member",
         "register_member",
@@ -271,6 +323,11 @@ impl Command {
         "attach_manifest",
         "delete_conditionally",
         "roll_back",
+        "join_run",
+        "leave_run",
+        "return_to_run",
+        "delete_run",
+        "expire_run",
     ];
 
     /// The command's kind, for logs and metrics; never its content.
@@ -300,6 +357,11 @@ impl Command {
             Self::AttachManifest { .. } => "attach_manifest",
             Self::DeleteConditionally { .. } => "delete_conditionally",
             Self::RollBack { .. } => "roll_back",
+            Self::Run(RunCommand::Join { .. }) => "join_run",
+            Self::Run(RunCommand::Leave { .. }) => "leave_run",
+            Self::Run(RunCommand::Return { .. }) => "return_to_run",
+            Self::Run(RunCommand::Delete { .. }) => "delete_run",
+            Self::Run(RunCommand::Expire { .. }) => "expire_run",
         }
     }
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::{
-    AgreedEncoding, Command, ExpectedPhase, Limits, OnDeadline, Phase, Round, Sealing, State, member::Verdict,
+    AgreedEncoding, Command, ExpectedPhase, Limits, OnDeadline, Phase, Round, RunCommand, Sealing, State,
+    member::Verdict,
 };
 use crate::ids::{ClusterTime, MemberId, RoundUid};
 
@@ -28,7 +29,7 @@ pub enum Due {
 
 impl State {
     /// What the leader has to propose at `now`: first for live rounds, in the order in which they were started, then
-    /// for ended ones.
+    /// for ended ones, and then for runs.
     pub fn due(&self, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
         let has_passed = |(time, _): &(ClusterTime, RoundUid)| *time <= now;
         let timed =
@@ -36,7 +37,15 @@ impl State {
         let mut rounds: Vec<_> =
             self.closing_rounds().chain(timed.filter_map(|(_, uid)| self.live_round(uid))).collect();
         rounds.sort_unstable_by_key(|round| (round.is_ended(), round.record.order));
-        rounds.into_iter().flat_map(|round| self.due_of(round, now, view)).collect()
+        rounds.into_iter().flat_map(|round| self.due_of(round, now, view)).chain(self.due_of_runs(now)).collect()
+    }
+
+    /// Steps that have waited long enough for their absent workers, and runs that have expired.
+    fn due_of_runs(&self, now: ClusterTime) -> impl Iterator<Item = Due> {
+        let waited = self.runs.in_grace().filter(move |run| self.sealing_time(run).is_some_and(|at| at <= now));
+        let seals = waited.filter_map(|run| Some(Due::Seal { uid: self.open_step(run)?.uid(), reseal: 0 }));
+        let expired = self.runs.by_expiry().take_while(move |(at, _)| *at <= now);
+        seals.chain(expired.map(|(_, uid)| Due::Command(Command::Run(RunCommand::Expire { uid }))))
     }
 
     fn due_of(&self, round: &Round, now: ClusterTime, view: &LeaderView) -> Vec<Due> {
@@ -137,7 +146,10 @@ impl State {
     pub fn next_deadline(&self) -> Option<ClusterTime> {
         let expiry = self.lookup.retained().next().map(|(until, _)| until);
         let of_open = self.lookup.open_timers().next().map(|(at, _)| at.max(self.clock()));
-        self.closing_rounds().filter_map(|round| self.next_deadline_of(round)).chain(of_open).chain(expiry).min()
+        let of_steps = self.runs.in_grace().filter_map(|run| self.sealing_time(run));
+        let of_runs = of_steps.chain(self.runs.by_expiry().next().map(|(at, _)| at));
+        let of_closing = self.closing_rounds().filter_map(|round| self.next_deadline_of(round));
+        of_closing.chain(of_open).chain(expiry).chain(of_runs).min()
     }
 
     /// The next timer of a round that is not shredded.

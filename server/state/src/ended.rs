@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use super::{Phase, Round, RoundRecord, State, tombstone::Tombstone};
-use crate::ids::{ClusterTime, LogIndex, RoundId, RoundUid};
+use crate::ids::{ClusterTime, LogIndex, RoundId, RoundUid, RunUid};
 
 /// A cluster admits one ended round for this many bytes of its memory budget, which makes 501,079 in a default pod.
 ///
@@ -48,9 +48,9 @@ impl State {
         self.tombstone(id).is_some_and(|round| !round.is_shredded() || is_blocking(&round))
     }
 
-    /// The number of deleted and expired rounds whose names have not been freed yet.
+    /// The number of ended rounds and runs whose names have not been freed yet.
     pub fn ended_round_count(&self) -> usize {
-        self.rounds.len() + self.tombstones.len() - self.live_round_count()
+        self.rounds.len() + self.tombstones.len() - self.live_round_count() + self.runs.ended_count()
     }
 
     /// The number of ended rounds at which a leader refuses new ones; `None` until every voter has registered. Applying an entry
@@ -68,19 +68,29 @@ impl State {
         expiring.filter_map(|(_, uid)| self.round(uid)).chain(ended).any(|round| is_selected(round.id()))
     }
 
-    /// When the next name of an ended round may be reused.
+    /// When the next name of an ended round or run may be reused.
     pub fn next_reuse(&self) -> Option<ClusterTime> {
-        self.next_reuse_of_tombstone().into_iter().chain(self.lookup.next_retired().map(|(until, _)| until)).min()
+        let of_tombstone = self.tombstones.next_removal(&self.cluster.limits).map(|(until, _)| until);
+        let of_round = self.lookup.next_retired().map(|(until, _)| until);
+        [of_tombstone, of_round, self.next_reuse_of_run()].into_iter().flatten().min()
     }
 
-    fn next_reuse_of_tombstone(&self) -> Option<ClusterTime> {
-        Some(self.tombstones.first_end()?.after(self.cluster.limits.tombstone_ms))
+    fn next_reuse_of_run(&self) -> Option<ClusterTime> {
+        Some(self.runs.first_end()?.after(self.cluster.limits.tombstone_ms))
+    }
+
+    /// Removes an ended run whose name may be reused by now, and returns its uid.
+    pub(super) fn remove_reusable_run(&mut self) -> Option<RunUid> {
+        self.next_reuse_of_run().filter(|until| *until <= self.clock())?;
+        self.runs.remove_first_ended()
     }
 
     /// Removes an ended round whose name may be reused by now, and returns its uid.
     pub(super) fn remove_reusable(&mut self) -> Option<RoundUid> {
-        if self.next_reuse_of_tombstone().is_some_and(|until| until <= self.clock()) {
-            return self.tombstones.remove_first();
+        if let Some((until, cause)) = self.tombstones.next_removal(&self.cluster.limits)
+            && until <= self.clock()
+        {
+            return self.tombstones.remove_first(cause);
         }
         let (_, uid) = self.lookup.next_retired().filter(|(until, _)| *until <= self.clock())?;
         self.lookup.forget(&self.rounds.remove(&uid)?);

@@ -125,6 +125,12 @@ bytes_id!(
     "round uid"
 );
 bytes_id!(
+    /// Identifies a run uniquely, even among ended ones. Drawn at random by the leader that creates the run.
+    RunUid,
+    16,
+    "run uid"
+);
+bytes_id!(
     /// Identifies one attempt to publish. Drawn at random by the publisher.
     UploadId,
     16,
@@ -204,6 +210,38 @@ text_id!(
             && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c))
     }
 );
+text_id!(
+    /// The name that workers give to a run. It leaves room for the rest of its rounds' ids.
+    RunName,
+    "run name",
+    "must be 1 to 100 letters, digits, '-', '_', '.' or '/', beginning with a letter or digit",
+    |text| text.len() <= 100 && text.parse::<RoundId>().is_ok()
+);
+
+impl RunName {
+    /// The id of the round of one of its steps.
+    pub fn step_id(&self, number: u64) -> RoundId {
+        RoundId(format!("{self}/step-{number}"))
+    }
+
+    /// What the ids of all of its rounds begin with.
+    pub(crate) fn prefix(&self) -> RoundId {
+        RoundId(format!("{self}/step-"))
+    }
+}
+
+impl RoundId {
+    /// The name of the run whose step would have this id, and the step's number. Release 0.10 gave each step a second round, whose
+    /// id ends in `-public`.
+    pub(crate) fn as_step(&self) -> Option<(RunName, u64)> {
+        let (name, digits) = self.0.strip_suffix("-public").unwrap_or(&self.0).rsplit_once("/step-")?;
+        // Steps count from 1. The upper bound leaves room to count on.
+        let is_step = |number: &u64| (1..=u64::MAX / 2).contains(number) && number.to_string() == digits;
+        let number = digits.parse().ok().filter(is_step)?;
+        Some((name.parse().ok()?, number))
+    }
+}
+
 text_id!(
     /// The name under which a worker publishes.
     WorkerName,

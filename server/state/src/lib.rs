@@ -12,7 +12,7 @@
 //! - Commands from timers name the phase that they expect; stale ones change nothing.
 //! - Everything that reveals a round's pairs, or how many there are, is in [`RoundSecret`] and the chunks. Both are
 //!   encrypted at rest, and gone once the round is shredded.
-//! - [`State::restore`] with the revocations, and [`State::from_snapshot`], give an equal state at any point. Everything
+//! - [`State::restore`] with the revocations and the runs, and [`State::from_snapshot`], give an equal state at any point. Everything
 //!   outside the records (the key indexes, the lookup tables) is derived from them and the chunks.
 //! - A key index may be [evicted](State::evict_index) between any two entries, and no outcome changes.
 //!
@@ -40,6 +40,7 @@ mod publication;
 mod restore;
 mod revoked;
 mod round;
+mod run;
 mod snapshot;
 mod spec;
 mod tombstone;
@@ -47,8 +48,10 @@ mod unfinished;
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-pub use apply::{AppliedEntry, PreparedEntry};
-pub use command::{Command, EncodingOutcome, Entry, ExpectedPhase, MemberAction, MembershipChange, Pruning};
+pub use apply::{Admission, AppliedEntry, PreparedEntry};
+pub use command::{
+    Command, EncodingOutcome, Entry, ExpectedPhase, Joining, MemberAction, MembershipChange, Pruning, RunCommand,
+};
 pub use due::{Due, LeaderView};
 pub use encoding_plan::{EncodingParameters, EncodingPlan, EncodingPlanError, SecretSeed, Seeds};
 pub use ended::SOON_MS;
@@ -66,6 +69,8 @@ pub use revoked::RevokedEntries;
 pub use round::{
     AgreedEncoding, EncodingProgress, EndCause, Phase, PhaseName, Round, RoundRecord, RoundSecret, Sealing, Storage,
 };
+use run::Runs;
+pub use run::{Agreement, Attendance, EndedRun, Note, Run, RunEnd, RunRecord, RunSpec, RunState, RunWorker, StepOf};
 use serde::{Deserialize, Serialize};
 pub use silhouette_proto::{AbsentKeys, Downloads, LATEST_VERSION, OnConflict, OnDeadline};
 pub use snapshot::Snapshot;
@@ -80,6 +85,7 @@ pub struct State {
     /// All rounds but those in `tombstones`.
     rounds: BTreeMap<RoundUid, Round>,
     tombstones: Tombstones,
+    runs: Runs,
     revoked: RevokedEntries,
     lookup: Lookup,
     /// Volatile: a restored state has applied nothing.
@@ -166,6 +172,7 @@ impl State {
             cluster,
             rounds: BTreeMap::new(),
             tombstones: Tombstones::default(),
+            runs: Runs::default(),
             revoked: RevokedEntries::default(),
             lookup: Lookup::default(),
             last_applied: LogIndex(0),
@@ -248,6 +255,11 @@ impl State {
 
     pub fn live_round_count(&self) -> usize {
         self.lookup.live().len()
+    }
+
+    /// What counts towards `max_rounds`: each run once, and all rounds that are not steps of one.
+    pub fn stored_count(&self) -> usize {
+        self.live_round_count() - self.lookup.sums().steps() + self.runs.live_count()
     }
 
     /// The number of live rounds in a phase.

@@ -51,6 +51,9 @@ pub(super) struct Sums {
     reserved: u128,
     charged: u128,
     unwritten: u128,
+    /// The number of live rounds that are steps of runs.
+    steps: u128,
+    notes: u128,
 }
 
 impl Sums {
@@ -59,6 +62,8 @@ impl Sums {
             reserved: round.reserved.into(),
             charged: round.charge.into(),
             unwritten: round.unwritten_bytes().into(),
+            steps: round.spec().step.is_some().into(),
+            notes: round.note_bytes().into(),
         }
     }
 
@@ -67,7 +72,17 @@ impl Sums {
             reserved: operation(self.reserved, other.reserved),
             charged: operation(self.charged, other.charged),
             unwritten: operation(self.unwritten, other.unwritten),
+            steps: operation(self.steps, other.steps),
+            notes: operation(self.notes, other.notes),
         }
+    }
+
+    pub(super) const fn steps(self) -> usize {
+        self.steps as usize
+    }
+
+    pub(super) const fn note_bytes(self) -> u64 {
+        self.notes as u64
     }
 
     pub(super) fn reserved_bytes(self) -> u64 {
@@ -176,6 +191,12 @@ impl Lookup {
 
     pub(super) fn by_id(&self, id: &RoundId) -> Option<RoundUid> {
         self.by_id.get(id).copied()
+    }
+
+    /// The rounds whose ids begin like this.
+    pub(super) fn with_prefix(&self, prefix: RoundId) -> impl Iterator<Item = RoundUid> {
+        let following = self.by_id.range(prefix.clone()..);
+        following.take_while(move |(id, _)| id.as_str().starts_with(prefix.as_str())).map(|(_, uid)| *uid)
     }
 
     pub(super) fn live(&self) -> impl ExactSizeIterator<Item = RoundUid> {

@@ -25,7 +25,9 @@ pub(super) fn byte_limit(spec: &RoundSpec, limits: &Limits) -> u64 {
     let pair = lengths + PAIR_FRAME_BYTES + PAIR_OVERHEAD_BYTES + CHUNK_OVERHEAD_BYTES;
     let publications = if spec.on_conflict.allows_overlap() { spec.expected.workers() } else { 1 };
     let pairs = spec.pair_limit(limits).saturating_mul(u64::from(publications));
-    let pairs = pairs.saturating_add(u64::from(limits.max_workers));
+    // A spare pair for each worker that may begin. In a step of arrays, one for every possible worker would come to 67 MB.
+    let workers = if spec.step.is_some() { spec.expected.workers() } else { limits.max_workers };
+    let pairs = pairs.saturating_add(workers.into());
     pairs.saturating_mul(pair).min(limits.max_bytes_per_round)
 }
 

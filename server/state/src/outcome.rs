@@ -5,8 +5,8 @@ use std::fmt;
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::{ChunkKey, PhaseName, limits::how_to_raise};
-use crate::ids::{MemberId, RoundId, RoundUid, WorkerName};
+use super::{ChunkKey, PhaseName, RunEnd, limits::how_to_raise};
+use crate::ids::{LogIndex, MemberId, RoundId, RoundUid, RunName, RunUid, WorkerName};
 
 /// The reply to an entry that was not rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +34,10 @@ pub enum Reply {
         /// The rounds of unfinished lists, which are deleted too.
         unfinished: Vec<RoundId>,
     },
+    /// The worker has joined this run.
+    Joined { uid: RunUid, session: LogIndex },
+    /// The worker has tried to join with another spec, and so has made the run fail.
+    Disagreed { why: String },
 }
 
 /// The outcome of an entry.
@@ -76,6 +80,10 @@ pub enum Effect {
     },
     /// Store the revoked entries as they are after the entry.
     SaveRevoked,
+    /// Store the run's record as it is after the entry, or delete it if there is none.
+    SaveRun {
+        uid: RunUid,
+    },
 }
 
 impl fmt::Debug for Effect {
@@ -88,6 +96,7 @@ impl fmt::Debug for Effect {
             Self::RemoveRound { uid } => f.debug_tuple("RemoveRound").field(uid).finish(),
             Self::Shred { uid } => f.debug_tuple("Shred").field(uid).finish(),
             Self::SaveRevoked => f.write_str("SaveRevoked"),
+            Self::SaveRun { uid } => f.debug_tuple("SaveRun").field(uid).finish(),
         }
     }
 }
@@ -326,6 +335,38 @@ pub enum Rejection {
     /// The round does not wait for this worker.
     #[error("round {id} does not expect worker {worker}")]
     WorkerNotExpected { worker: WorkerName, id: RoundId },
+    /// A worker has named a run by a uid that the cluster does not know.
+    #[error("the run has expired, was deleted, or is in another cluster")]
+    RunUnknown,
+    #[error("run {name} {}, and its name stays blocked for a day", end.as_verb())]
+    RunEnded { name: RunName, end: RunEnd },
+    /// A worker needs a step that the cluster does not have.
+    #[error("{id} has expired, was deleted, or is in another cluster")]
+    StepGone { id: RoundId },
+    #[error("{id} failed: {why}")]
+    StepFailed { id: RoundId, why: String },
+    #[error(
+        "round {id} would be a step of run {name}; choose another name, or update this worker if it belongs to that run"
+    )]
+    RoundOfRun { id: RoundId, name: RunName },
+    #[error("{why}")]
+    WorkersDisagree { why: String },
+    #[error(
+        "worker {worker} has already reached {id}, but has saved {}",
+        if *saved == 0 { "no step".to_owned() } else { format!("only step {saved}") }
+    )]
+    StateLost { id: RoundId, worker: WorkerName, saved: u64 },
+    #[error("{id} was sealed without this worker, or has been deleted")]
+    StepClosed { id: RoundId },
+    #[error("{id} cannot start before the workers have agreed and the previous step is ready")]
+    StepTooEarly { id: RoundId },
+    #[error("{id} has only {published} of the {needed} workers that its run needs")]
+    StepIncomplete { id: RoundId, published: u32, needed: u32 },
+    /// The step cannot get its minimum without these workers.
+    #[error("{id} needs {}, which failed", some_of(workers))]
+    WorkersFailed { id: RoundId, workers: Vec<WorkerName> },
+    #[error("{id} needs {}, which finished earlier", some_of(workers))]
+    WorkersFinished { id: RoundId, workers: Vec<WorkerName> },
     /// The cluster has not reached its initial number of voters yet, or a voter has not registered.
     #[error("the cluster is still forming")]
     ClusterForming,
@@ -349,6 +390,17 @@ pub enum Rejection {
     /// The membership change would put the cluster or its data at risk.
     #[error("the membership change is unsafe: {why}")]
     ChangeUnsafe { why: String },
+}
+
+/// Names the first few workers.
+fn some_of(workers: &[WorkerName]) -> String {
+    const NAMED: usize = 8;
+    let named = workers.iter().take(NAMED).map(WorkerName::as_str).collect::<Vec<_>>().join(", ");
+    match workers.len() {
+        1 => format!("worker {named}"),
+        ..=NAMED => format!("workers {named}"),
+        all => format!("workers {named} and {} more", all - NAMED),
+    }
 }
 
 /// Names the fields of a spec for people. `expected` is the choice between a number of workers and their names.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use silhouette_okvs::ValueLayout;
 use silhouette_proto::PairSlices;
 
-use super::{Limits, Rejection};
+use super::{Limits, Note, Rejection};
 use crate::ids::{ClusterTime, Digest, RoundUid, UploadId, WorkerName};
 
 /// The progress of a worker's publication.
@@ -60,6 +60,9 @@ pub struct CommittedUpload {
     /// The length of its longest value, if the nodes choose the length of the rows.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub longest_value: u32,
+    /// Only in the step of a run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<Note>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes references")]

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ChunkKey, CommittedUpload, EncodingOutcome, EncodingParameters, Limits, OnConflict, Publication, RoundSpec,
+    ChunkKey, CommittedUpload, EncodingOutcome, EncodingParameters, Limits, Note, OnConflict, Publication, RoundSpec,
     SecretSeed, encoding_plan::EncodingPlan, index::KeyIndex, memory::MemoryNeeds,
 };
 use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName};
@@ -21,7 +21,7 @@ use crate::ids::{ClusterTime, Digest, LogIndex, MemberId, RoundId, RoundUid, Upl
 pub struct Round {
     /// What may be shown and stored in the clear.
     pub record: RoundRecord,
-    /// What is encrypted at rest and destroyed with the pairs; once shredded, it has only receipts.
+    /// What is encrypted at rest and destroyed with the pairs; once shredded, it has only receipts and notes.
     pub secret: RoundSecret,
     /// Memory that the round reserves on each member below cluster version 9; derived from its record.
     pub(super) reserved: u64,
@@ -53,6 +53,7 @@ pub(super) struct Totals {
     pub(super) held_pairs: u64,
     /// Published and staged publications with a value of more than the default length, if the nodes choose the length.
     pub(super) long_publications: u64,
+    note_bytes: u64,
 }
 
 impl Totals {
@@ -64,6 +65,7 @@ impl Totals {
             totals.long_publications += u64::from(publication.longest_value() > RoundSpec::DEFAULT_VALUE_BYTES);
             if let Publication::Published(published) = publication {
                 totals.pairs += published.pairs - published.repeated;
+                totals.note_bytes += published.note.as_ref().map_or(0, |note| note.content.len() as u64);
             }
         }
         totals
@@ -121,7 +123,7 @@ pub struct RoundRecord {
     pub is_small: bool,
 }
 
-/// The part of a round that is encrypted at rest. Wiped with the pairs, except for the receipts.
+/// The part of a round that is encrypted at rest. Wiped with the pairs, except for the receipts and notes.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RoundSecret {
     /// Each worker's publication.
@@ -131,6 +133,9 @@ pub struct RoundSecret {
     /// Once the pairs of a Ready round are destroyed: the content digest of each publication, with which a repeated one is compared.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub receipts: BTreeMap<WorkerName, Digest>,
+    /// Likewise, the notes of a step. Until then, they are in its publications.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notes: BTreeMap<WorkerName, Note>,
 }
 
 impl RoundSecret {
@@ -175,6 +180,17 @@ pub enum EndCause {
     Deleted,
     /// Its retention is over.
     Expired,
+    /// It was a step that its run no longer needed.
+    DeletedByRun,
+}
+
+impl EndCause {
+    /// How long the round's tombstone is kept. A run blocks the names of its steps itself, so theirs only have to outlast the erasure
+    /// of their keys. If they stayed for a day, a default pod could take only six steps per second.
+    pub(super) fn tombstone_ms(self, limits: &Limits) -> u64 {
+        const STEP_TOMBSTONE_MS: u64 = 600_000;
+        if self == Self::DeletedByRun { limits.tombstone_ms.min(STEP_TOMBSTONE_MS) } else { limits.tombstone_ms }
+    }
 }
 
 /// A sealing whose encoding is not agreed yet.
@@ -477,6 +493,7 @@ impl Round {
             charged_bytes: updated(|totals| totals.charged_bytes),
             held_pairs: updated(|totals| totals.held_pairs),
             long_publications: updated(|totals| totals.long_publications),
+            note_bytes: updated(|totals| totals.note_bytes),
         };
         previous
     }
@@ -503,6 +520,21 @@ impl Round {
             Publication::Published(published) => Some(published),
             Publication::Staged(_) => None,
         }
+    }
+
+    /// The note that a worker has published in this step.
+    pub fn note(&self, worker: &WorkerName) -> Option<&Note> {
+        self.secret.notes.get(worker).or_else(|| self.committed(worker)?.note.as_ref())
+    }
+
+    /// Whether this member no longer has what was kept of a step's publications, because its copy was damaged.
+    pub fn has_lost_notes(&self) -> bool {
+        self.is_shredded() && self.spec().keeps_receipts() && self.secret.receipts.is_empty()
+    }
+
+    /// The memory that the notes of a step take.
+    pub fn note_bytes(&self) -> u64 {
+        self.totals.note_bytes + self.secret.notes.values().map(|note| note.content.len() as u64).sum::<u64>()
     }
 
     /// Whether `member` has on disk either the agreed encoding or, while a majority has yet to store that, the pairs from
@@ -594,7 +626,7 @@ impl Round {
     /// When the name of a deleted or expired round may be reused.
     pub fn retired_until(&self, limits: &Limits) -> Option<ClusterTime> {
         match self.phase() {
-            Phase::Ended { at, .. } => Some(at.after(limits.tombstone_ms)),
+            Phase::Ended { cause, at } => Some(at.after(cause.tombstone_ms(limits))),
             _ => None,
         }
     }

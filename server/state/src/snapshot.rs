@@ -16,8 +16,8 @@ use serde::{
 };
 
 use super::{
-    ChunkKey, ClusterRecord, FIRST_VERSION, LATEST_VERSION, RestoreError, Round, RoundRecord, RoundSecret, State,
-    StoredRounds, tombstone::Tombstone,
+    ChunkKey, ClusterRecord, FIRST_VERSION, LATEST_VERSION, RestoreError, Round, RoundRecord, RoundSecret, RunRecord,
+    State, StoredRounds, tombstone::Tombstone,
 };
 use crate::ids::Digest;
 
@@ -29,6 +29,8 @@ struct Contents<Rounds> {
     rounds: Rounds,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     revoked: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    runs: Vec<RunRecord>,
 }
 
 /// A copy of a state's records, including secrets. It is quick to make, and can be written while the state moves on.
@@ -51,6 +53,7 @@ impl State {
             cluster: self.cluster.clone(),
             rounds: CopiedRounds { whole, tombstones: self.tombstones.iter().cloned().collect() },
             revoked: BTreeSet::clone(&self.revoked),
+            runs: self.run_records().cloned().collect(),
         })
     }
 
@@ -67,12 +70,12 @@ impl State {
 
     /// Restores the state from what [`Snapshot::write`] has written. It still needs [`State::check_chunks`].
     pub fn from_snapshot(input: impl io::Read) -> Result<Self, RestoreError> {
-        let Contents::<StoredRounds> { format, cluster, rounds, revoked } =
+        let Contents::<StoredRounds> { format, cluster, rounds, revoked, runs } =
             rmp_serde::from_read(input).map_err(|error| RestoreError::Malformed(error.to_string()))?;
         if !(FIRST_VERSION..=LATEST_VERSION).contains(&format) {
             return Err(RestoreError::Format { found: format });
         }
-        Ok(Self::from_records(cluster, rounds)?.with_revoked(revoked))
+        Ok(Self::from_records(cluster, rounds)?.with_revoked(revoked).with_runs(runs))
     }
 
     /// Checks that the chunks that came with a snapshot include all live ones.

@@ -7,7 +7,7 @@ use silhouette_okvs::{RowLayout, ValueLayout};
 use silhouette_proto::{AbsentKeys, Downloads, OnConflict, OnDeadline, RowType, v1};
 use silhouette_tls::Grant;
 
-use super::{Limits, Rejection, limits::how_to_raise, outcome::FieldViolation};
+use super::{Limits, Rejection, StepOf, limits::how_to_raise, outcome::FieldViolation};
 use crate::ids::{RoundId, RoundUid, WorkerName};
 
 /// Which workers must have published before the round is sealed automatically.
@@ -122,6 +122,9 @@ pub struct RoundSpec {
     /// The most memory that the round may need on a member, in bytes. The leader sets it together with the mark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ceiling: Option<u64>,
+    /// Set if the round is the step of a run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<StepOf>,
 }
 
 /// The options that a request has left out, whether or not the nodes [choose](Choices) them.
@@ -198,6 +201,7 @@ impl RoundSpec {
             starter_grants: Vec::new(),
             omissions: None,
             ceiling: None,
+            step: None,
         }
     }
 
@@ -262,6 +266,7 @@ impl RoundSpec {
             starter_grants: _,
             omissions: _,
             ceiling: _,
+            step: _,
         } = self;
         let workers_field = match (expected, &other.expected) {
             (ExpectedWorkers::Count(_), ExpectedWorkers::Count(_)) => "worker_count",

@@ -25,9 +25,16 @@ pub(super) struct Tombstone {
     packed: Arc<[u8]>,
 }
 
+const CAUSES: [EndCause; 3] = [EndCause::Deleted, EndCause::Expired, EndCause::DeletedByRun];
+
+fn position(cause: EndCause) -> usize {
+    CAUSES.iter().position(|each| *each == cause).expect("all causes are listed")
+}
+
 #[derive(Serialize, Deserialize)]
 struct Details {
-    has_expired: bool,
+    /// The position of its cause in [`CAUSES`].
+    cause: u8,
     started_at: ClusterTime,
     ended_at: ClusterTime,
     workers: u32,
@@ -42,7 +49,7 @@ impl Tombstone {
     fn of(record: &RoundRecord) -> Option<Self> {
         let Phase::Ended { cause, at } = record.phase else { return None };
         let details = Details {
-            has_expired: cause == EndCause::Expired,
+            cause: position(cause) as u8,
             started_at: record.started_at,
             ended_at: at,
             workers: record.spec.expected.workers(),
@@ -77,7 +84,7 @@ impl Details {
     fn into_record(self, uid: RoundUid, id: RoundId) -> RoundRecord {
         let defaults = RoundSpec::new(ExpectedWorkers::Count(self.workers), &Limits::default());
         let spec = RoundSpec { retention_ms: self.retention_ms, ..defaults };
-        let cause = if self.has_expired { EndCause::Expired } else { EndCause::Deleted };
+        let cause = CAUSES[usize::from(self.cause)];
         RoundRecord {
             phase: Phase::Ended { cause, at: self.ended_at },
             shredded: true,
@@ -97,13 +104,16 @@ pub(super) struct Tombstones {
     hasher: RandomState,
     by_uid: HashTable<Slot>,
     by_name: HashTable<Slot>,
-    by_end: BinaryHeap<Reverse<(ClusterTime, Slot)>>,
+    /// For each of the [`CAUSES`], since that decides how long a tombstone is kept.
+    by_end: [BinaryHeap<Reverse<(ClusterTime, Slot)>>; CAUSES.len()],
 }
 
 impl Tombstones {
     /// Adds or updates the tombstone of a round. Returns false if the record has more than a tombstone can hold.
     pub(super) fn put(&mut self, record: &RoundRecord) -> bool {
-        let (Phase::Ended { at, .. }, Some(tombstone)) = (&record.phase, Tombstone::of(record)) else { return false };
+        let (Phase::Ended { cause, at }, Some(tombstone)) = (&record.phase, Tombstone::of(record)) else {
+            return false;
+        };
         if let Some(slot) = self.slot_of(record.uid) {
             self.slab[slot] = tombstone;
             return true;
@@ -113,7 +123,7 @@ impl Tombstones {
         let name_hash = |slot: &Slot| self.hasher.hash_one(self.slab[*slot as usize].name());
         self.by_uid.insert_unique(uid_hash(&slot), slot, uid_hash);
         self.by_name.insert_unique(name_hash(&slot), slot, name_hash);
-        self.by_end.push(Reverse((*at, slot)));
+        self.by_end[position(*cause)].push(Reverse((*at, slot)));
         true
     }
 
@@ -141,14 +151,15 @@ impl Tombstones {
         self.slab.iter().map(|(_, tombstone)| tombstone)
     }
 
-    /// When the oldest tombstone's round ended.
-    pub(super) fn first_end(&self) -> Option<ClusterTime> {
-        self.by_end.peek().map(|Reverse((at, _))| *at)
+    /// When the next tombstone is due to be removed, and why its round ended.
+    pub(super) fn next_removal(&self, limits: &Limits) -> Option<(ClusterTime, EndCause)> {
+        let oldest = self.by_end.iter().zip(CAUSES).filter_map(|(ends, cause)| Some((ends.peek()?.0.0, cause)));
+        oldest.map(|(at, cause)| (at.after(cause.tombstone_ms(limits)), cause)).min_by_key(|(until, _)| *until)
     }
 
-    /// Removes the oldest tombstone, and returns its uid.
-    pub(super) fn remove_first(&mut self) -> Option<RoundUid> {
-        let Reverse((_, slot)) = self.by_end.pop()?;
+    /// Removes the oldest tombstone with this cause, and returns its uid.
+    pub(super) fn remove_first(&mut self, cause: EndCause) -> Option<RoundUid> {
+        let Reverse((_, slot)) = self.by_end[position(cause)].pop()?;
         let tombstone = self.slab.remove(slot as usize);
         let hashes = [self.hasher.hash_one(tombstone.uid), self.hasher.hash_one(tombstone.name())];
         for (index, hash) in [&mut self.by_uid, &mut self.by_name].into_iter().zip(hashes) {

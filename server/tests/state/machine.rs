@@ -13,7 +13,7 @@ use silhouette_proto::{
     v1::{Pair, PublishChunk},
 };
 use silhouette_server::{
-    ids::{ClusterTime, Digest, InstanceId, LogIndex, MemberId, RoundId, RoundUid, UploadId, WorkerName},
+    ids::{ClusterTime, Digest, InstanceId, LogIndex, MemberId, RoundId, RoundUid, RunUid, UploadId, WorkerName},
     state::{
         ApplyResult, ChunkKey, Command, Due, Effect, EncodingOutcome, Entry, ExpectedWorkers, LATEST_VERSION,
         LeaderView, Limits, MemberAction, MemberRecord, MemberState, MembershipChange, PhaseName, RaftConfiguration,
@@ -28,6 +28,7 @@ use silhouette_server::{
 struct Disk {
     rounds: BTreeMap<RoundUid, (Vec<u8>, Option<Vec<u8>>)>,
     chunks: BTreeMap<ChunkKey, Bytes>,
+    runs: BTreeMap<RunUid, Vec<u8>>,
 }
 
 /// A state and its disk. Reads go to the state.
@@ -190,6 +191,7 @@ impl Machine {
                 }
                 Effect::SaveRound { uid } | Effect::SavePublication { uid, .. } => self.write_round(*uid),
                 Effect::SaveRevoked => {}
+                Effect::SaveRun { uid } => self.write_run(*uid),
                 Effect::RemoveRound { uid } => {
                     assert!(self.disk.rounds.remove(uid).is_some(), "only what is stored is removed");
                 }
@@ -205,15 +207,29 @@ impl Machine {
 
     fn write_round(&mut self, uid: RoundUid) {
         let round = self.state.round(uid).unwrap();
-        let receipts = RoundSecret { receipts: round.secret.receipts.clone(), ..RoundSecret::default() };
-        assert!(!round.is_shredded() || round.secret == receipts, "only receipts outlive a shred");
+        let receipts = RoundSecret {
+            receipts: round.secret.receipts.clone(),
+            notes: round.secret.notes.clone(),
+            ..RoundSecret::default()
+        };
+        assert!(!round.is_shredded() || round.secret == receipts, "only receipts and notes outlive a shred");
+        let is_empty = receipts == RoundSecret::default();
         assert!(receipts.receipts.is_empty() || round.phase().name() == PhaseName::Ready, "and only while it is Ready");
-        let has_secret = !round.is_shredded() || !receipts.receipts.is_empty();
+        let has_secret = !round.is_shredded() || !is_empty;
         let secret = has_secret.then(|| rmp_serde::to_vec_named(&round.secret).unwrap());
         self.disk.rounds.insert(uid, (rmp_serde::to_vec_named(&round.record).unwrap(), secret));
     }
 
+    fn write_run(&mut self, uid: RunUid) {
+        match self.state.run_record(uid) {
+            Some(record) => self.disk.runs.insert(uid, rmp_serde::to_vec_named(record).unwrap()),
+            None => self.disk.runs.remove(&uid),
+        };
+    }
+
     fn write_all(&mut self) {
+        let runs = self.state.run_records().map(|record| (record.uid(), rmp_serde::to_vec_named(record).unwrap()));
+        self.disk.runs = runs.collect();
         self.disk.rounds.clear();
         let uids: Vec<RoundUid> = self.state.round_uids().collect();
         for uid in uids {
@@ -234,7 +250,8 @@ impl Machine {
             rounds.add(rmp_serde::from_slice(record).unwrap(), secret);
         }
         let cluster = rmp_serde::from_slice(&rmp_serde::to_vec_named(self.state.cluster_record()).unwrap()).unwrap();
-        State::restore(cluster, rounds, chunks.iter().map(|(key, body)| (*key, body.clone())))
+        let state = State::restore(cluster, rounds, chunks.iter().map(|(key, body)| (*key, body.clone())))?;
+        Ok(state.with_runs(self.disk.runs.values().map(|record| rmp_serde::from_slice(record).unwrap())))
     }
 
     /// Sends a snapshot to an empty member and continues as that one.
@@ -408,6 +425,7 @@ pub(crate) fn commit(n: u8, name: &str, attempt: u8, chunks: u64, pairs: &[(&str
         digest: Some(Digest(content_digest(&mut digests))),
         chunks_digest: None,
         seeds: None,
+        note: Bytes::new(),
     }
 }
 
@@ -419,5 +437,5 @@ pub(crate) fn seeds(attempt: u8) -> Seeds {
 /// A whole publication in one entry.
 pub(crate) fn publish(n: u8, name: &str, attempt: u8, pairs: &[(&str, &str)]) -> Command {
     let Command::AppendChunk { uid, worker, upload, pairs, .. } = append(n, name, attempt, 0, pairs) else { panic!() };
-    Command::Publish { uid, worker, upload, pairs, seeds: seeds(attempt), digest: None }
+    Command::Publish { uid, worker, upload, pairs, seeds: seeds(attempt), digest: None, note: Bytes::new() }
 }

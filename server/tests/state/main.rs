@@ -19,6 +19,7 @@ mod machine;
 mod members;
 mod publishing;
 mod replay;
+mod runs;
 mod sealing_publications;
 mod starting;
 mod storage;

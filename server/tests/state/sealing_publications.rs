@@ -31,6 +31,7 @@ fn short_commit(name: &str, attempt: u8, pairs: &[(&str, &str)]) -> Command {
         digest: None,
         chunks_digest,
         seeds,
+        note: bytes::Bytes::new(),
     }
 }
 

@@ -65,6 +65,7 @@ const OF_CLUSTERS: &[(&str, &[Failure])] = &[
     ),
     ("RoundOversized", &[("silhouette_rounds_oversized{NODE}", "0+0", "16384+0")]),
     ("CacheThrashes", &[("silhouette_cache_load_seconds_total{NODE, cache='table'}", "0+0", "0+60")]),
+    ("RunStalled", &[("silhouette_runs{NODE, state='stalled'}", "0+0", "1+0")]),
     ("RoundsAbandoned", &[("silhouette_rounds_blocking{NODE}", "0+0", "1024+0")]),
     (
         "EndedRoundsNearLimit",

@@ -140,6 +140,7 @@ pub fn header(uid: &str, worker: &str, upload_id: [u8; 16]) -> v1::PublishValues
         worker: worker.to_owned(),
         upload_id: upload_id.to_vec().into(),
         relay: true,
+        ..Default::default()
     };
     v1::PublishValuesRequest { part: Some(v1::publish_values_request::Part::Header(header)) }
 }

@@ -179,8 +179,13 @@ fn every_call_of_the_interface_is_in_a_session() {
             }
         }
     }
-    let services =
-        [("Rounds", "rounds"), ("Retrieval", "retrieval"), ("Mirroring", "retrieval"), ("Cluster", "cluster")];
+    let services = [
+        ("Rounds", "rounds"),
+        ("Runs", "runs"),
+        ("Retrieval", "retrieval"),
+        ("Mirroring", "retrieval"),
+        ("Cluster", "cluster"),
+    ];
     for (service, file) in services {
         let file = root().join(format!("proto/silhouette/v1/{file}.proto"));
         let text = fs::read_to_string(&file).expect("the interface can be read");
@@ -196,10 +201,12 @@ fn every_call_of_the_interface_is_in_a_session() {
 /// The page shows the program as it is, and `tests/documentation` runs it.
 #[test]
 fn the_worked_example_is_the_program() {
-    let example = fs::read_to_string(root().join("client/examples/levels.rs")).expect("the example can be read");
     let page = fs::read_to_string(root().join("docs/guides/rust.md")).expect("docs/guides/rust.md can be read");
-    assert!(
-        page.contains(&format!("```rust\n{example}```")),
-        "docs/guides/rust.md shows another program than levels.rs"
-    );
+    for name in ["levels.rs", "meeting.rs"] {
+        let example = fs::read_to_string(root().join("client/examples").join(name)).expect("the example can be read");
+        assert!(
+            page.contains(&format!("```rust\n{example}```")),
+            "docs/guides/rust.md shows another program than {name}"
+        );
+    }
 }

@@ -21,7 +21,7 @@ use tonic::Code;
 use super::{RoundSummary, assert_refusal, unchanged};
 
 /// Every method whose request is one message; a stream's first message is one too.
-const METHODS: [&str; 28] = [
+const METHODS: [&str; 35] = [
     "/silhouette.v1.Rounds/StartRound",
     "/silhouette.v1.Rounds/PublishBatch",
     "/silhouette.v1.Rounds/PublishValues",
@@ -32,6 +32,13 @@ const METHODS: [&str; 28] = [
     "/silhouette.v1.Rounds/GetRound",
     "/silhouette.v1.Rounds/ListRounds",
     "/silhouette.v1.Rounds/WatchRound",
+    "/silhouette.v1.Runs/JoinRun",
+    "/silhouette.v1.Runs/WaitForStep",
+    "/silhouette.v1.Runs/LeaveRun",
+    "/silhouette.v1.Runs/GetRun",
+    "/silhouette.v1.Runs/ListRuns",
+    "/silhouette.v1.Runs/WatchRun",
+    "/silhouette.v1.Runs/DeleteRun",
     "/silhouette.v1.Retrieval/GetShape",
     "/silhouette.v1.Retrieval/GetHint",
     "/silhouette.v1.Retrieval/Query",

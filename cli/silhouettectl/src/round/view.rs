@@ -7,7 +7,7 @@ use silhouette_client::{EncodingStatus, Plaintext, Round, RoundOption as _, Roun
 
 use super::hashed_list::HashedListDocument;
 use crate::{
-    output::{Table, age, or_none, size_cell},
+    output::{Table, age, milliseconds, or_none, size_cell},
     value_type::ValueType,
 };
 
@@ -246,10 +246,6 @@ pub(crate) fn plaintext(plaintext: Plaintext) -> &'static str {
 
 pub(super) fn value_type(spec: &RoundSpec) -> Option<&'static str> {
     spec.value_type.map(ValueType::name)
-}
-
-fn milliseconds(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -51,6 +51,7 @@ pub(super) async fn begin(member: &Member, caller: &Caller, header: &Header) -> 
 /// rejected anyway, above all those of a round whose key was destroyed.
 pub(super) fn admit(state: &State, header: &Header) -> Result<UploadTarget, ApiError> {
     let round = super::find_round(state, &RoundName::Uid(header.uid))?;
+    round.check_note(&header.note)?;
     let mode = match (round.phase(), upload_of(round, &header.worker)) {
         (_, Some(_)) => UploadMode::Published,
         (Phase::Open, None) => UploadMode::Publishing,
@@ -85,7 +86,7 @@ mod tests {
     const LATER: UploadId = UploadId([2; 16]);
 
     fn mode(scenario: &Scenario, uid: RoundUid, upload: UploadId) -> Result<UploadMode, Reason> {
-        let target = admit(&scenario.state, &Header { uid, worker: worker(), upload });
+        let target = admit(&scenario.state, &Header { uid, worker: worker(), upload, note: bytes::Bytes::new() });
         target.map(|target| target.mode).map_err(|error| error.reason())
     }
 

@@ -46,13 +46,14 @@ pub(super) async fn publish(
     let (header, target, chunks) = if let Some(batch) = request.encoded.take() {
         let (worker, upload) = validate::encoded_batch(&request, &batch)?;
         let round = batch.round.ok_or_else(|| ApiError::field("encoded", "set round_uid or start"))?;
-        let (header, target) = begin_in(&member, &caller, &round, (worker, upload), starts).await?;
+        let (header, target) = begin_in(&member, &caller, &round, (worker, upload, &request.note), starts).await?;
         (header, target, Vec::from_iter(Some(batch.chunk).filter(|chunk| !chunk.is_empty())))
     } else {
         let worker = validate::batch_of_pairs(&request)?;
         check_size(&request.pairs)?;
         let round = request.start.map_or_else(|| BatchRound::RoundUid(request.round_uid.clone()), BatchRound::Start);
-        let (header, target) = begin_in(&member, &caller, &round, (worker, UploadId(random()?)), starts).await?;
+        let (header, target) =
+            begin_in(&member, &caller, &round, (worker, UploadId(random()?), &request.note), starts).await?;
         let max_bytes = CHUNK_BYTES.min(target.limits.max_chunk_bytes as usize).saturating_sub(SEQUENCE_BYTES);
         (header, target, split(request.pairs, max_bytes).iter().map(|chunk| encoded(chunk).chunk).collect())
     };
@@ -66,11 +67,11 @@ async fn begin_in(
     member: &Member,
     caller: &Caller,
     round: &BatchRound,
-    (worker, upload): (WorkerName, UploadId),
+    (worker, upload, note): (WorkerName, UploadId, &Bytes),
     starts: &Starts,
 ) -> Result<(Header, UploadTarget), ApiError> {
     let begin_at = async |uid| {
-        let header = Header { uid, worker: worker.clone(), upload };
+        let header = Header { uid, worker: worker.clone(), upload, note: note.clone() };
         begin(member, caller, &header).await.map(|target| (header, target))
     };
     match round {
@@ -110,8 +111,8 @@ async fn publish_chunks(
     let propose = |command| starts.propose_pairs(member, header.uid, command);
     let mut mode = target.mode;
     let commit = if let [chunk] = chunks {
-        let Header { uid, worker, upload } = header.clone();
-        Command::Publish { uid, worker, upload, pairs: chunk.clone(), seeds: seeds(member)?, digest }
+        let Header { uid, worker, upload, note } = header.clone();
+        Command::Publish { uid, worker, upload, pairs: chunk.clone(), seeds: seeds(member)?, digest, note }
     } else {
         for chunk in numbered {
             if mode == UploadMode::Publishing

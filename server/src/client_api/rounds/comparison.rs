@@ -76,6 +76,9 @@ enum Earlier {
 fn earlier(state: &State, header: &Header) -> Result<Earlier, ApiError> {
     let round = super::find_round(state, &RoundName::Uid(header.uid))?;
     let upload = upload_of(round, &header.worker).ok_or_else(|| ApiError::closed(round.id(), round.phase().name()))?;
+    if round.has_other_note(&header.worker, &header.note) {
+        return Err(ApiError::differs(&header.worker));
+    }
     Ok(match (round.committed(&header.worker), round.secret.receipts.get(&header.worker)) {
         (Some(published), _) => Earlier::Committed(published.clone()),
         (None, Some(digest)) => Earlier::Receipt(*digest),
@@ -113,7 +116,7 @@ mod tests {
 
     /// The outcome of committing an upload again; `None` if it depends on the content.
     fn outcome(scenario: &Scenario, uid: RoundUid, upload: UploadId) -> Result<Option<CommitOutcome>, Reason> {
-        earlier(&scenario.state, &Header { uid, worker: worker(), upload })
+        earlier(&scenario.state, &Header { uid, worker: worker(), upload, note: bytes::Bytes::new() })
             .map(|earlier| if let Earlier::Unknown(outcome) = earlier { Some(outcome) } else { None })
             .map_err(|error| error.reason())
     }

@@ -318,7 +318,7 @@ pub(super) fn check_chunk(target: &UploadTarget, chunk: &EncodedChunk) -> Result
 
 /// The command that stages a checked chunk.
 pub(super) fn append_command(header: &Header, chunk: EncodedChunk) -> Command {
-    let Header { uid, worker, upload } = header.clone();
+    let Header { uid, worker, upload, .. } = header.clone();
     Command::AppendChunk { uid, worker, upload, sequence: chunk.sequence, pairs: chunk.chunk }
 }
 
@@ -329,10 +329,10 @@ pub(super) fn seeds(member: &Member) -> Result<Seeds, ApiError> {
 
 /// The command that publishes the staged chunks.
 pub(super) fn commit_command(member: &Member, header: &Header, commit: &Commit) -> Result<Command, ApiError> {
-    let Header { uid, worker, upload } = header.clone();
+    let Header { uid, worker, upload, note } = header.clone();
     let Commit { chunks, pairs, digest, chunks_digest } = *commit;
     let seeds = Some(seeds(member)?);
-    Ok(Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest, seeds })
+    Ok(Command::CommitPublication { uid, worker, upload, chunks, pairs, digest, chunks_digest, seeds, note })
 }
 
 /// Returns the error of a chunk or commit, unless the worker has published over another stream in the meantime and the
@@ -418,7 +418,7 @@ mod tests {
             unreachable!()
         };
         let publish = async |upload, mode| {
-            let header = Header { uid, worker: worker.clone(), upload };
+            let header = Header { uid, worker: worker.clone(), upload, note: bytes::Bytes::new() };
             let worker = worker.clone();
             let command = Command::CommitPublication {
                 uid,
@@ -429,6 +429,7 @@ mod tests {
                 digest,
                 chunks_digest: None,
                 seeds: None,
+                note: bytes::Bytes::new(),
             };
             let submitting = (mode == UploadMode::Publishing).then(|| member.propose(command));
             finish_commit(&member, &header, OptionFuture::from(submitting).await, None, || digest).await

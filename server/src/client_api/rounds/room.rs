@@ -34,7 +34,7 @@ pub(super) async fn check_charge(member: &Member, header: &Header, chunks: &[Chu
     let checked = member.decide_write(|state| check_increase(member, state, header, chunks), |()| true).await;
     if matches!(checked, Err(ApiError::GrantBudgetExceeded { .. })) {
         // The upload cannot be finished, and its earlier chunks would keep using the quota.
-        let Header { uid, worker, upload } = header.clone();
+        let Header { uid, worker, upload, .. } = header.clone();
         member.propose(Command::AbortPublication { uid, worker, upload, idle_since: ClusterTime(u64::MAX) }).await?;
     }
     checked

@@ -12,18 +12,22 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use tracing::Instrument as _;
 
 use super::{
+    admission::upload_of,
     index_turns::IndexTurns,
     migration::WaitingToGrow,
     room::{are_bytes_coming, check_disks, finishing_rivals, is_rival, now},
 };
 use crate::{
     access::Caller,
-    client_api::{random, unexpected, validate::StartRequest},
+    client_api::{
+        random, runs, unexpected,
+        validate::{StartRequest, StepName},
+    },
     error::ApiError,
     ids::{ClusterTime, RoundId, RoundUid},
     memory_shares::MemoryShares,
     node::Member,
-    state::{Command, Rejection, Reply, Round, RoundSpec, SOON_MS, State},
+    state::{Command, Phase, Rejection, Reply, Round, RoundSpec, SOON_MS, State},
     telemetry::record_round,
 };
 
@@ -33,7 +37,7 @@ const QUEUES: usize = 64;
 /// Lets the starts of a round take turns. All workers of a round start it at about the same time. One after another, all but the
 /// first find it already started, so the log gets one entry for it, and each member creates one key, rather than one per worker.
 #[derive(Clone)]
-pub(super) struct Starts {
+pub(in crate::client_api) struct Starts {
     by_id: Arc<[Arc<Mutex<()>>; QUEUES]>,
     /// A share is checked before the start is proposed, so each such start has to see all earlier ones.
     with_share: Arc<Mutex<()>>,
@@ -50,6 +54,7 @@ pub(super) enum Confirmation {
 }
 
 /// What a request to start a round amounts to.
+#[expect(clippy::large_enum_variant, reason = "it is never stored")]
 enum Decision {
     /// The round was started with the same spec.
     Exists(RoundUid),
@@ -79,8 +84,12 @@ impl Starts {
             let (decision, turn) = self.decide_in_turn(member, caller, request, confirmation).await?;
             carry_out(member, caller, decision, turn).await
         };
+        let started = started.await;
+        if let (Err(ApiError::Rejected(Rejection::StepClosed { .. })), Some(step)) = (&started, &request.step) {
+            Box::pin(runs::note_late_worker(member, StepName::read(step)?)).await?;
+        }
         // Only here are all refusals seen: concurrent starts may pass `decide`, and then fail when they are applied.
-        started.await.map_err(|refusal| {
+        started.map_err(|refusal| {
             let state = member.consensus.state();
             let is_temporary = is_temporary(member, &state, caller, request, &refusal);
             if is_temporary { ApiError::Temporary(Box::new(refusal)) } else { refusal }
@@ -94,7 +103,8 @@ impl Starts {
         request: &v1::StartRoundRequest,
         confirmation: Confirmation,
     ) -> Result<(Decision, OwnedMutexGuard<()>), ApiError> {
-        let turn = || Arc::clone(self.turn_of(caller, &request.round_id));
+        let queue = request.step.as_ref().map_or(&request.round_id, |step| &step.run_uid);
+        let turn = || Arc::clone(self.turn_of(caller, queue));
         if confirmation == Confirmation::ByPublication {
             let turn = turn().lock_owned().await;
             if let Some(decision) = decide_unconfirmed(member, caller, request) {
@@ -116,7 +126,7 @@ impl Starts {
     }
 
     /// The lock under which a round's start or growth is decided and proposed.
-    pub(super) fn turn_of(&self, caller: &Caller, id: &str) -> &Arc<Mutex<()>> {
+    pub(in crate::client_api) fn turn_of(&self, caller: &Caller, id: &str) -> &Arc<Mutex<()>> {
         let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(id);
         if caller.has_share() { &self.with_share } else { &self.by_id[hash as usize % QUEUES] }
     }
@@ -136,12 +146,26 @@ fn decide(
     caller: &Caller,
     request: &v1::StartRoundRequest,
 ) -> Result<Decision, ApiError> {
+    if let Some(step) = &request.step {
+        let step = StepName::read(step)?;
+        let run = runs::find_for_worker(state, caller, step.run, &step.worker)?;
+        let start = StartRequest::for_new_round(request, state)?;
+        caller.facts().round(&start.id);
+        caller.check_round_id(&start.id)?;
+        let is_usable =
+            |round: &&Round| matches!(round.phase(), Phase::Open) || upload_of(round, &step.worker).is_some();
+        return match state.step_round(run, step.number).filter(is_usable) {
+            Some(round) => Ok(Decision::Exists(round.uid())),
+            None => decide_new(member, state, now, caller, start, 0),
+        };
+    }
     // A start that is repeated after the limits have changed still means the same round. It is not logged before the raise, so it
     // keeps its mark at any cluster version.
     let existing = request.round_id.parse().ok().filter(|id| caller.may_see(id)).and_then(|id| state.round_by_id(&id));
     let repeated = existing.and_then(|round| StartRequest::read(request, state.limits_of(round)).ok());
     let StartRequest { id, mut spec } = repeated.map_or_else(|| StartRequest::for_new_round(request, state), Ok)?;
     caller.check_round_id(&id)?;
+    state.check_not_of_run(&id, &spec)?;
     if let Some(round) = existing {
         round.spec().check_repeated_start(&id, &spec)?;
         if state.marks_rounds() && round.adopts_row_type_of(&spec) {
@@ -151,12 +175,26 @@ fn decide(
         }
         return Ok(Decision::Exists(round.uid()));
     }
+    decide_new(member, state, now, caller, StartRequest { id, spec }, request.further_parts)
+}
+
+/// Decides the start of a round that does not exist, and which `further_parts` more will follow.
+fn decide_new(
+    member: &Member,
+    state: &State,
+    now: ClusterTime,
+    caller: &Caller,
+    StartRequest { id, mut spec }: StartRequest,
+    further_parts: u32,
+) -> Result<Decision, ApiError> {
+    // A worker that is late must learn that, whatever else is in the way.
+    spec.step.map_or(Ok(()), |step| state.check_next_step(step))?;
     let check = |spec: &RoundSpec| {
         // Nothing is set aside for further parts, so the log does not need them.
-        if request.further_parts > 0 {
-            state.check_further_parts(&id, spec, request.further_parts)?;
+        if further_parts > 0 {
+            state.check_further_parts(&id, spec, further_parts)?;
         }
-        caller.check_budget(state, &id, spec, request.further_parts)?;
+        caller.check_budget(state, &id, spec, further_parts)?;
         Ok(state.check_new_round(&id, spec, now)?)
     };
     match (check(&spec), &mut spec.choices) {
@@ -168,8 +206,12 @@ fn decide(
         (checked, _) => checked?,
     }
     check_replaces_no_list(state, caller, &id, &spec)?;
-    check_memory_for_records(state, now)?;
-    let file_bytes = state.file_bytes_at_start(&spec, request.further_parts);
+    // A step takes the place of an earlier one.
+    if spec.step.is_none() {
+        check_memory_for_records(state)?;
+    }
+    check_memory_for_names(state, now)?;
+    let file_bytes = state.file_bytes_at_start(&spec, further_parts);
     check_disks(member, state, state.unwritten_bytes().saturating_add(file_bytes))?;
     if spec.max_pairs.is_none() {
         spec.starter_grants = caller.grants_to_remember(&id);
@@ -188,7 +230,7 @@ fn is_temporary(
     request: &v1::StartRoundRequest,
     refusal: &ApiError,
 ) -> bool {
-    let Ok(StartRequest { id, spec }) = StartRequest::read(request, state.limits()) else { return false };
+    let Ok(StartRequest { id, spec }) = StartRequest::for_new_round(request, state) else { return false };
     let now = now(member, state);
     let is_coming = match *refusal {
         // A lone worker leaves no other waiting. And the publisher of a list makes room itself, once it is refused.
@@ -243,11 +285,14 @@ fn check_replaces_no_list(state: &State, caller: &Caller, id: &RoundId, spec: &R
     }
 }
 
-/// Refuses a new round while the cluster has as many live or ended ones as its memory allows. No name may be freed early.
-fn check_memory_for_records(state: &State, now: ClusterTime) -> Result<(), ApiError> {
-    if let Some(limit) = state.record_limit().filter(|limit| state.live_round_count() as u64 >= *limit) {
-        return Err(ApiError::TooManyRecords { limit });
-    }
+/// Refuses a new round or run while the cluster has as many as its memory allows.
+pub(in crate::client_api) fn check_memory_for_records(state: &State) -> Result<(), ApiError> {
+    let reached = state.record_limit().filter(|limit| state.record_count() >= *limit);
+    reached.map_or(Ok(()), |limit| Err(ApiError::TooManyRecords { limit }))
+}
+
+/// Likewise for the names of those that have ended. No name may be freed early.
+pub(in crate::client_api) fn check_memory_for_names(state: &State, now: ClusterTime) -> Result<(), ApiError> {
     match state.ended_round_limit().zip(state.next_reuse()) {
         Some((limit, next)) if state.ended_round_count() as u64 >= limit => {
             Err(ApiError::TooManyEndedRounds { limit, wait: Duration::from_millis(next.0.saturating_sub(now.0)) })
@@ -278,7 +323,7 @@ async fn carry_out(
 }
 
 /// Proposes on a task of its own: if the caller goes away, the next start must still see this entry in its grant's quota.
-pub(super) async fn propose_in_turn(
+pub(in crate::client_api) async fn propose_in_turn(
     member: &Member,
     command: Command,
     turn: OwnedMutexGuard<()>,

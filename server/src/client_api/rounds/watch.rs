@@ -24,19 +24,26 @@ use crate::{
 const WORKERS_PER_PAUSE: u32 = 16;
 
 /// A watch that only waits for its round sends nothing for this long, unless the round is decided. Most small rounds then take one event.
-const QUIET_TIME: Duration = Duration::from_millis(500);
+pub(in crate::client_api) const QUIET_TIME: Duration = Duration::from_millis(500);
 
 /// Who watches, and what the call counts towards.
-pub(super) struct Watching {
-    caller: Caller,
+pub(in crate::client_api) struct Watching {
+    pub(in crate::client_api) caller: Caller,
     pub(super) permits: WaitingPermits,
 }
 
 impl Watching {
     /// Without the call layer, nothing is allowed.
-    pub(super) fn of<T>(request: &Request<T>) -> Result<Self, ApiError> {
+    pub(in crate::client_api) fn of<T>(request: &Request<T>) -> Result<Self, ApiError> {
         let permits = request.extensions().get().cloned().ok_or(ApiError::Busy)?;
         Ok(Self { caller: Caller::of(request), permits })
+    }
+
+    /// The table of a Ready round, if it is small and the call may bring it.
+    pub(in crate::client_api) async fn table(&self, member: &Member, uid: RoundUid) -> Option<Box<v1::SmallTable>> {
+        // Boxed, or each watch would carry the space that loading a table takes.
+        let table = Box::pin(small_table(member, &self.caller, uid)).await;
+        table.filter(|_| self.permits.add_download()).map(Box::new)
     }
 }
 
@@ -119,12 +126,14 @@ struct Watcher {
 impl Watcher {
     /// Waits for the next change; `None` after the last one.
     async fn change(&mut self) -> Result<Option<v1::WatchRoundResponse>, ApiError> {
-        if mem::take(&mut self.is_quiet) && self.unless_leaving(timeout(QUIET_TIME, self.outcome())).await?.is_err() {
+        if mem::take(&mut self.is_quiet)
+            && unless_leaving(&self.node, timeout(QUIET_TIME, self.outcome())).await?.is_err()
+        {
             // This node may be cut off from the others.
-            self.unless_leaving(self.member.read_index()).await??;
+            unless_leaving(&self.node, self.member.read_index()).await??;
         }
         while !self.is_over {
-            self.unless_leaving(self.finish_pause()).await?;
+            unless_leaving(&self.node, self.finish_pause()).await?;
             self.changes.any.mark_unchanged();
             // What a fenced member applies may be wrong.
             self.node.member()?;
@@ -135,11 +144,8 @@ impl Watcher {
             let is_decided = !matches!(phase, Some(PhaseName::Open | PhaseName::Sealed));
             self.is_over = update.is_last || (is_decided && self.end == End::WithOutcome);
             if let Some(mut change) = update.change {
-                if let Some(Watching { caller, permits }) = self.table_for.take_if(|_| phase == Some(PhaseName::Ready))
-                {
-                    // Boxed, or each watch would carry the space that loading a table takes.
-                    let table = Box::pin(small_table(&self.member, &caller, self.uid)).await;
-                    change.table = table.filter(|_| permits.add_download()).map(Box::new);
+                if let Some(watching) = self.table_for.take_if(|_| phase == Some(PhaseName::Ready)) {
+                    change.table = watching.table(&self.member, self.uid).await;
                 }
                 self.revision_sent = LogIndex(change.revision);
                 self.phase_sent = phase;
@@ -149,7 +155,7 @@ impl Watcher {
             if !self.is_over {
                 let mut changes = self.changes.any.clone();
                 // The sender is dropped once the member has stopped.
-                self.unless_leaving(changes.changed()).await?.map_err(|_| ApiError::Draining)?;
+                unless_leaving(&self.node, changes.changed()).await?.map_err(|_| ApiError::Draining)?;
             }
         }
         Ok(None)
@@ -181,14 +187,17 @@ impl Watcher {
     fn phase(&self, state: &State) -> Option<PhaseName> {
         state.round(self.uid).map(|round| round.phase().name())
     }
+}
 
-    /// Waits, but only while the node is serving.
-    async fn unless_leaving<T>(&self, wait: impl Future<Output = T>) -> Result<T, ApiError> {
-        tokio::select! {
-            biased;
-            () = self.node.leaving().cancelled() => Err(ApiError::Draining),
-            waited = wait => Ok(waited),
-        }
+/// Waits, but only while the node is serving.
+pub(in crate::client_api) async fn unless_leaving<T>(
+    node: &NodeHandle,
+    wait: impl Future<Output = T>,
+) -> Result<T, ApiError> {
+    tokio::select! {
+        biased;
+        () = node.leaving().cancelled() => Err(ApiError::Draining),
+        waited = wait => Ok(waited),
     }
 }
 
@@ -216,7 +225,7 @@ fn check_round(
     let change = (revision > revision_sent).then(|| v1::WatchRoundResponse {
         round: Some(describe(state, &round)),
         revision: revision.0,
-        deleted: matches!(round.phase(), Phase::Ended { cause: EndCause::Deleted, .. }),
+        deleted: matches!(round.phase(), Phase::Ended { cause: EndCause::Deleted | EndCause::DeletedByRun, .. }),
         table: None,
     });
     Ok(WatchUpdate { change, is_last: round.is_ended() })

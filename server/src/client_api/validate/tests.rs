@@ -102,7 +102,7 @@ fn rows_need_values_of_their_length_and_a_known_type() {
 fn no_row_type_is_logged_below_version_9() {
     let request =
         v1::StartRoundRequest { round_id: "r".to_owned(), spec: Some(of_rows("f32x2")), ..Default::default() };
-    assert_eq!(StartRequest::for_new_round(&request, &at_version(8)), Err(ApiError::RowTypeNeedsUpgrade));
+    assert!(matches!(StartRequest::for_new_round(&request, &at_version(8)), Err(ApiError::NeedsUpgrade { .. })));
     assert!(StartRequest::for_new_round(&request, &at_version(9)).is_ok());
 }
 
@@ -158,7 +158,7 @@ fn a_header_names_round_worker_and_upload() {
         round_uid: "07".repeat(16),
         worker: "w".to_owned(),
         upload_id: vec![1; 16].into(),
-        relay: false,
+        ..Default::default()
     };
     assert!(Header::read(&header).is_ok());
     let empty = v1::PublishHeader::default();

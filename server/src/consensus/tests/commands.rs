@@ -87,6 +87,7 @@ pub(crate) fn commit(round: u8, worker: &str, bytes: usize) -> Command {
         digest: Some(Digest(content_digest(&mut digests))),
         chunks_digest: None,
         seeds: None,
+        note: bytes::Bytes::new(),
     }
 }
 

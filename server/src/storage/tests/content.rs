@@ -108,6 +108,7 @@ pub(super) fn state_with_receipt(receipt: Digest) -> State {
             pairs: chunk(),
             seeds: Seeds::from_bytes(&[[4; 32], [5; 32]]),
             digest: Some(receipt),
+            note: bytes::Bytes::new(),
         },
         Command::ReportEncoding { uid, reseal: 0, member, outcome },
         Command::ReportHeld { uid, member },

@@ -23,7 +23,7 @@ const UNITS: [&str; 4] = ["seconds", "bytes", "ratio", "info"];
 const COUNTING_HISTOGRAMS: [&str; 2] = ["silhouette_pir_pass_queries", "silhouette_round_workers"];
 
 /// Sections of the page: a prefix of the metrics' names, the section's title and its introduction, in the page's order.
-const AREAS: [(&str, &str, &str); 23] = [
+const AREAS: [(&str, &str, &str); 24] = [
     ("silhouette_build", "Node", ""),
     ("silhouette_ready", "Node", ""),
     ("silhouette_log_", "Node", ""),
@@ -38,6 +38,7 @@ const AREAS: [(&str, &str, &str); 23] = [
          on all members, even on one that catches up later. If the leader changes during a round, they lack the time\n\
          between the old leader's last entry and the election.",
     ),
+    ("silhouette_runs", "Rounds", ""),
     ("silhouette_okvs_", "Encodings", "Creation and storage of encodings."),
     ("silhouette_encoding_", "Encodings", "Creation and storage of encodings."),
     ("silhouette_member_", "Node", ""),
@@ -105,6 +106,7 @@ const ADVICE: &[(&str, &str)] = &[
         "silhouette_rounds_lists",
         "`signer` is the first eight digits of the public key, `none`, or `other` beyond 64 signers.",
     ),
+    ("silhouette_runs", "Alert: `stalled` above 0 for 15 minutes."),
     ("silhouette_rounds_lists_lost", "Alert: above 0. `silhouettectl cluster status` names the lists."),
     ("silhouette_raft_is_leader", "The sum over all nodes of a cluster should be 1. Alert: 0 or 2 for 1 minute."),
     (

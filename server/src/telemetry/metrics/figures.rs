@@ -14,6 +14,7 @@ use super::{
     memory::MemoryFigures,
     mirror::MirrorFigures,
     round_counts::RoundFigures,
+    run_counts::RunFigures,
     system::{DatabaseFigures, DiskFigures, ProcessFigures},
 };
 use crate::{
@@ -33,6 +34,7 @@ pub(crate) struct Figures {
     /// Counts of applied entries.
     pub(crate) applied: AppliedCounts,
     pub(crate) rounds: RoundFigures,
+    pub(crate) runs: RunFigures,
     pub(crate) series: SeriesFigures,
     pub(crate) memory: MemoryFigures,
     /// The disk that holds the data directory.
@@ -65,6 +67,7 @@ impl Figures {
         self.raft = Some(consensus.status().borrow().clone());
         self.applied = consensus.applied_counts().clone();
         self.rounds = RoundFigures::of(&state, consensus, encodings);
+        self.runs = RunFigures::of(&state);
         self.series = SeriesFigures::of(&state, SystemTime::now());
         self.memory.add_member(&state, consensus, encodings);
     }
@@ -83,6 +86,7 @@ impl Collector for Figures {
         } else {
             out.gauge("silhouette_ready", "Whether the node is ready, as reported by /ready", u64::from(self.ready))?;
             self.rounds.encode(&mut out)?;
+            self.runs.encode(&mut out)?;
             self.series.encode(&mut out)?;
             self.memory.encode(&mut out)?;
             encode_raft(self.raft.as_ref(), &mut out)?;

@@ -4,11 +4,13 @@
 //! while others can still read the state. What remains for the write lock is to replace one worker's publication.
 
 use bytes::Bytes;
-use silhouette_proto::{PairSlices, charged_bytes, chunk_pairs, chunks_digest, content_digest, pair_digest};
+use silhouette_proto::{
+    PairSlices, charged_bytes, chunk_pairs, chunks_digest, content_digest, max_note_bytes, pair_digest,
+};
 
 use super::Changes;
 use crate::{
-    ChunkKey, CommittedUpload, Effect, ExpectedWorkers, FieldViolation, Limits, OnConflict, Phase, Publication,
+    ChunkKey, CommittedUpload, Effect, ExpectedWorkers, FieldViolation, Limits, Note, OnConflict, Phase, Publication,
     Rejection, Reply, Round, Seeds, StagedUpload, State, UserKey,
     chunk_reader::ChunkReader,
     ids::{ClusterTime, Digest, RoundUid, UploadId, WorkerName},
@@ -32,6 +34,15 @@ pub(super) struct Commit {
     pub(super) pairs: u64,
     pub(super) digest: Option<Digest>,
     pub(super) chunks_digest: Option<Digest>,
+}
+
+/// What a repetition of a publication is compared with.
+struct Receipt {
+    digest: Digest,
+    /// Whether the digest is that of the chunks, and not of the content.
+    digests_chunks: bool,
+    /// Only a step has one.
+    note: Option<Note>,
 }
 
 /// The outcome of an entry about a publication. The key index already reflects it.
@@ -96,15 +107,22 @@ impl State {
         &self,
         uid: RoundUid,
         commit: Commit,
+        note: Note,
         reader: &mut ChunkReader<'_>,
     ) -> Result<Decision, Rejection> {
         let (round, limits) = self.live_round_and_limits(uid)?;
         if round.has_published(&commit.worker, commit.upload) {
-            return Ok(Decision::only(round.compare(commit.worker, commit.digest, commit.chunks_digest)));
+            return Ok(Decision::only(round.compare(commit.worker, commit.digest, commit.chunks_digest, &note)));
         }
         round.check_open_to(&commit.worker, limits)?;
+        round.check_note(&note.content)?;
         let (staged, digest) = round.check_commit(&commit, reader)?;
-        Ok(round.commit(commit.worker, &staged, (digest, commit.digest.is_none()), None, limits, reader))
+        let receipt = Receipt { digest, digests_chunks: commit.digest.is_none(), note: self.kept_note(round, note) };
+        Ok(round.commit(commit.worker, &staged, receipt, None, limits, reader))
+    }
+
+    fn kept_note(&self, round: &Round, note: Note) -> Option<Note> {
+        round.spec().step.filter(|step| !self.is_adopted_step(*step)).map(|_| note)
     }
 
     /// Stages the only chunk of a publication, and commits it. `content` is its content digest, if the leader has computed that.
@@ -113,21 +131,27 @@ impl State {
         uid: RoundUid,
         chunk: Chunk,
         content: Option<Digest>,
-        now: ClusterTime,
+        note: Note,
         reader: &mut ChunkReader<'_>,
     ) -> Result<Decision, Rejection> {
         let (round, limits) = self.live_round_and_limits(uid)?;
         let digest = Digest(chunks_digest([&chunk.encoded]));
         if round.has_published(&chunk.worker, chunk.upload) {
-            return Ok(Decision::only(round.compare(chunk.worker, content, Some(digest))));
+            return Ok(Decision::only(round.compare(chunk.worker, content, Some(digest), &note)));
         }
+        round.check_note(&note.content)?;
         let (staged, stored) =
-            round.stage(&chunk, limits, Conditions { now, may_grow: self.may_grow(round) }, reader)?;
+            round.stage(&chunk, limits, Conditions { now: note.at, may_grow: self.may_grow(round) }, reader)?;
         // A stream of the same upload has been here first.
         if stored.is_none() && round.index(reader).chunks_digest(&chunk.worker) != digest {
             return Err(Rejection::PublicationIncomplete { worker: chunk.worker });
         }
-        Ok(round.commit(chunk.worker, &staged, (content.unwrap_or(digest), content.is_none()), stored, limits, reader))
+        let receipt = Receipt {
+            digest: content.unwrap_or(digest),
+            digests_chunks: content.is_none(),
+            note: self.kept_note(round, note),
+        };
+        Ok(round.commit(chunk.worker, &staged, receipt, stored, limits, reader))
     }
 
     /// Whether a chunk would be rejected because its round [has to grow](Rejection::MustGrow) first.
@@ -179,7 +203,7 @@ impl State {
         }
         let upload = publication.as_ref().map(|publication| publication.chunks().0);
         let previous = round.replace_publication(&worker, publication);
-        let seeds = seeds.filter(|_| decision.reply.is_ok() && round.is_complete());
+        let is_complete = round.is_complete();
         if let Some(replaced) = previous.filter(|previous| Some(previous.chunks().0) != upload) {
             changes.drop_chunks(uid, [(worker.clone(), replaced)].into());
         }
@@ -187,7 +211,10 @@ impl State {
             changes.push(Effect::PutChunk { key, pairs });
         }
         self.save_publication(uid, worker, changes);
-        if let Some(seeds) = seeds {
+        if let Some(seeds) = seeds
+            && decision.reply.is_ok()
+            && (is_complete || self.follow_publication(uid, changes))
+        {
             self.seal_completed(uid, &seeds, changes);
         }
         decision.reply
@@ -269,7 +296,7 @@ impl Round {
         &self,
         worker: WorkerName,
         staged: &StagedUpload,
-        (digest, digests_chunks): (Digest, bool),
+        Receipt { digest, digests_chunks, note }: Receipt,
         chunk: Option<NewChunk>,
         limits: &Limits,
         reader: &mut ChunkReader<'_>,
@@ -297,6 +324,7 @@ impl Round {
             digests_chunks,
             order,
             longest_value,
+            note,
         };
         let update = Update { uid: self.uid(), worker, publication: Some(Publication::Published(published)), chunk };
         Decision { reply: Ok(Reply::Published { already: false }), update: Some(update) }
@@ -319,12 +347,35 @@ impl Round {
     }
 
     /// Answers the commit of a worker that has published.
-    fn compare(&self, worker: WorkerName, content: Option<Digest>, chunks: Option<Digest>) -> Result<Reply, Rejection> {
+    fn compare(
+        &self,
+        worker: WorkerName,
+        content: Option<Digest>,
+        chunks: Option<Digest>,
+        note: &Note,
+    ) -> Result<Reply, Rejection> {
         match self.committed(&worker).map_or(Some(true), |published| published.has_content(content, chunks)) {
+            _ if self.has_other_note(&worker, &note.content) => Err(Rejection::PublicationDiffers { worker }),
             Some(true) => Ok(Reply::Published { already: true }),
             Some(false) => Err(Rejection::PublicationDiffers { worker }),
             None => Ok(Reply::Uncompared),
         }
+    }
+
+    /// Whether a worker has published this step with another note.
+    pub fn has_other_note(&self, worker: &WorkerName, content: &[u8]) -> bool {
+        self.note(worker).is_some_and(|note| note.content != content)
+    }
+
+    /// Rejects a note that is too long, or is not for a step.
+    pub fn check_note(&self, content: &[u8]) -> Result<(), Rejection> {
+        let limit = max_note_bytes(self.spec().expected.workers() as usize);
+        let sentence = match self.spec().step {
+            None if !content.is_empty() => "only the step of a run has notes".to_owned(),
+            Some(_) if content.len() > limit => format!("a note of this run has at most {limit} bytes"),
+            _ => return Ok(()),
+        };
+        Err(Rejection::InvalidRequest { violations: vec![FieldViolation { field: "note", sentence }] })
     }
 
     /// Rejects publishing once the round is closed, and workers that the round does not wait for.

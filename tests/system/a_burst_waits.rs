@@ -9,6 +9,7 @@ use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
+    control::UNHEALTHY,
     rounds::large_spec,
     waiting::{TIME_LIMIT, eventually},
     wire,
@@ -21,7 +22,6 @@ use tokio::{
 use tonic_types::StatusExt as _;
 
 const WORKERS: u32 = 3;
-const UNHEALTHY: i32 = 5;
 
 fn small() -> RoundSpec {
     RoundSpec::for_workers(WORKERS).max_pairs(10).plain()

@@ -12,7 +12,7 @@ use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
-    control::Control,
+    control::{Control, UNHEALTHY},
     rounds::{live_members, published},
     waiting::eventually,
 };
@@ -22,8 +22,6 @@ use silhouette_tests::system::{
     next_seed,
     recovery::{Contents, lose_other_disks, recover, until_without_leader},
 };
-
-const UNHEALTHY: i32 = 5;
 
 async fn cluster_id(cluster: &Cluster, index: usize) -> Result<String> {
     Ok(cluster.node(index).wire()?.identity().await?.cluster_id)

@@ -6,6 +6,7 @@ use silhouette_client::{Mode, Phase, RoundSpec, RoundUid};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
+    control::UNHEALTHY,
     node::Node,
     rounds::{check_answers, published_by, random_pairs},
     waiting::{TIME_LIMIT, eventually},
@@ -16,8 +17,6 @@ use silhouette_tests::system::caches::{
 };
 
 use crate::a_series_is_replaced_whole::{list, read};
-
-const UNHEALTHY: i32 = 5;
 
 fn with_budget(bytes: u64) -> Configuration {
     Configuration::short_times().number("memory.budget_bytes", bytes)

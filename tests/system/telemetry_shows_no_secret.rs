@@ -6,6 +6,7 @@ use silhouette_client::{Mode, RoundSpec};
 use silhouette_harness::{
     cluster::Cluster,
     configuration::Configuration,
+    control::UNHEALTHY,
     rounds::{Pairs, check_answers, messages, random_bytes, random_pairs},
     waiting::eventually,
     wire::{self, Wire, chunk, header, pair, refused},
@@ -16,9 +17,6 @@ use tonic::Status;
 
 /// Queries are searched for in pieces of this many bytes, which are too long to appear by chance.
 const QUERY_WINDOW: usize = 24;
-
-/// The exit code of a status that reports a problem.
-const UNHEALTHY: i32 = 5;
 
 /// Output of the run: a log, a page of metrics, a bundle.
 struct Source {

@@ -1,6 +1,10 @@
 //! Through the agent, each key gets the true verdict of the current list, or the whole request gets an error.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use anyhow::{Context as _, Result, ensure};
 use futures::future::try_join_all;
@@ -224,9 +228,11 @@ async fn checks_fail_while_their_queries_get_no_answer_and_a_copy_beside_them_do
     };
     let (stalled, beside) = tokio::try_join!(stalled, beside)?;
     assert_eq!(beside.verdicts, [phishing(1)]);
+    let mut reasons = BTreeSet::new();
     for outcome in stalled {
         let failed = outcome.err().context("a check got verdicts without an answer")?;
         ensure!(failed.status == 503 && ["TIMED_OUT", "BUSY"].contains(&&*failed.reason), "{failed}");
+        reasons.insert(failed.reason);
     }
     let counted = agent.get("/metrics").await?.metric("silhouette_agent_failed_checks_total", &[])?;
     assert_eq!(counted as u32, CALLERS);
@@ -234,9 +240,8 @@ async fn checks_fail_while_their_queries_get_no_answer_and_a_copy_beside_them_do
     calls.release_queries();
     let checked = eventually("checks succeed", async || Ok(agent.check("blocklist", &["phishing.example"]).await??));
     assert_eq!(checked.await?.verdicts, [phishing(1)]);
-    // On a slow machine, both reasons occur, and each is logged.
     let log = agent.log()?;
-    ensure!((1..=2).contains(&log.matches("checks are failing").count()), "{log}");
+    ensure!(log.matches("checks are failing").count() == reasons.len(), "not one warning per reason: {log}");
     provider.cluster.passed();
     Ok(())
 }

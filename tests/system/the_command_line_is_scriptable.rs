@@ -6,7 +6,7 @@ use silhouette_harness::{
     addresses::{Addresses, own_host},
     cluster::Cluster,
     configuration::Configuration,
-    control::{Control, Outcome},
+    control::{Control, Outcome, UNHEALTHY},
     waiting::{TIME_LIMIT, eventually},
 };
 use tokio::{
@@ -18,7 +18,6 @@ const REFUSED: i32 = 1;
 const USAGE: i32 = 2;
 const UNCHANGED: i32 = 3;
 const UNREACHABLE: i32 = 4;
-const UNHEALTHY: i32 = 5;
 const TIMED_OUT: i32 = 124;
 
 /// Asserts the exit code and a message on standard error, and that a failed command prints no data.

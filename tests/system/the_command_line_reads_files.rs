@@ -14,12 +14,16 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use silhouette_harness::{
-    binaries::binary, cluster::Cluster, configuration::Configuration, control::Control, needs, needs::Need,
+    binaries::binary,
+    cluster::Cluster,
+    configuration::Configuration,
+    control::{Control, UNHEALTHY},
+    needs,
+    needs::Need,
 };
 
 const REFUSED: i32 = 1;
 const USAGE: i32 = 2;
-const UNHEALTHY: i32 = 5;
 
 fn utf16(text: &str) -> Vec<u8> {
     "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect()

@@ -1,9 +1,7 @@
 //! `cluster status` explains what is wrong with a cluster, and suggests a command.
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting::eventually};
-
-const UNHEALTHY: i32 = 5;
+use silhouette_harness::{cluster::Cluster, configuration::Configuration, control::UNHEALTHY, waiting::eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_reports_lost_voters_and_the_remedy_until_they_return() -> Result<()> {

@@ -11,6 +11,9 @@ use tokio::io::AsyncWriteExt as _;
 
 use super::{binaries::Version, waiting::eventually};
 
+/// The exit code of a status that reports a problem.
+pub const UNHEALTHY: i32 = 5;
+
 /// The command line aimed at some endpoints.
 #[derive(Debug, Clone)]
 pub struct Control {

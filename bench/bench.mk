@@ -39,15 +39,20 @@ bench-run-capacity: bench-builds
 # The optimised package has a folder of its own, so that it does not replace the one that the tests use.
 OPTIMISED_PYTHON := $(TARGET)/bench/python
 
+BUILD_PYTHON := PATH="$(VENV)/bin:$$PATH" CARGO_TARGET_DIR="$(BIN)/.." "$(VENV)"/bin/pip install --quiet --no-index --upgrade \
+	--no-deps --no-build-isolation
+
 bench-python: setup python-environment
-	PATH="$(VENV)/bin:$$PATH" CARGO_TARGET_DIR="$(BIN)/.." "$(VENV)"/bin/pip install --quiet --no-index --upgrade --no-deps \
-		--no-build-isolation --target "$(OPTIMISED_PYTHON)" ./python
+	$(BUILD_PYTHON) --target "$(OPTIMISED_PYTHON)" ./python
 
 bench-run-interfaces: build bench-python
 	PYTHONPATH="$(OPTIMISED_PYTHON)" $(CLUSTERS) interfaces "$(VENV)/bin/python"
 
-bench-run-steps: build bench-python
-	PYTHONPATH="$(OPTIMISED_PYTHON):$(CURDIR)/tests/tools" $(CLUSTERS) steps "$(VENV)/bin/python"
+bench-run-steps: OLD_PYTHON = $(or $(OLD),$(OLD_BUILD))/python
+bench-run-steps: bench-builds bench-python
+	[ -d "$(OLD_PYTHON)" ] || $(BUILD_PYTHON) --target "$(OLD_PYTHON)" \
+		"git+$$(python3 -c 'from pathlib import Path; print(Path.cwd().as_uri())')@$(RELEASED_COMMIT)#subdirectory=python"
+	export PYTHONPATH="$(OPTIMISED_PYTHON):$(CURDIR)/tests/tools"; $(call COMPARE,steps "$(VENV)/bin/python")
 
 bench-builds: setup
 ifndef NEW

@@ -152,6 +152,7 @@ def test_a_wrong_step_is_neither_saved_nor_published(
         ({"spec": None, "array": (2, 3)}, "a type with a shape"),
         ({"timeout": 0}, "positive number"),
         ({"grace_period": "5s"}, "positive number"),
+        ({"grace_period": 5}, "needs min_workers"),
         ({"min_workers": 1}, "skip_missed=True"),
         ({"min_workers": 2, "skip_missed": True}, "from 1 to 1"),
         ({"options": {"deadline": 5, "on_deadline": "seal"}}, "pass min_workers"),

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
-use silhouette_client::{Agreement, Client, ClientBuilder, Error, Mode, RoundSpec, RoundUid};
+use silhouette_client::{Agreement, Client, ClientBuilder, Error, Mode, RoundSpec, RoundUid, RunSpec};
 use silhouette_harness::{binaries::Version, cluster::Cluster, control::Control};
 use silhouette_tests::system::{
     forgery::{Forgery, Proxies},
@@ -126,6 +126,21 @@ async fn values_are_right_and_requests_are_the_same_for_all_keys() -> Result<()>
         }
     }
     rounds.cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forged_note_of_a_step_is_outvoted() -> Result<()> {
+    let (cluster, spec) = (Cluster::of_three().await?, RunSpec::new(RoundSpec::for_named_workers(["w0"])));
+    for (agreement, expected) in [(Agreement::AnyNode, "a false note"), (Agreement::Majority, "a sound note")] {
+        let proxies = Proxies::start(&cluster.endpoints(), Forgery::Note("a sound note", "a false note")).await?;
+        let client = client_of(proxies.endpoints(), agreement).build()?;
+        let run = client.join_run(&format!("{agreement:?}"), "w0", &spec).await?;
+        let step = run.publish(1, [("key", "value")]).note("a sound note").await?.step;
+        ensure!(proxies.liar().is_some(), "nobody has lied to a client of {agreement:?}");
+        ensure!(step.publications[0].note.as_deref() == Some(expected.as_bytes()), "{agreement:?}");
+    }
+    cluster.passed();
     Ok(())
 }
 

@@ -1,13 +1,13 @@
 //! A round without `--max-pairs` costs what it holds. A chunk beyond a node's memory or a team's quota is refused, and the round stays open.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use silhouette_client::{Client, Error, Mode, Phase, Refusal, RoundSpec, RoundUid, ValueType};
+use silhouette_client::{Client, Error, Mode, Phase, Refusal, RoundSpec, RoundUid, RunSpec, ValueType};
 use silhouette_harness::{
     certificates::Certificates,
     cluster::Cluster,
     configuration::Configuration,
     rounds::{Pairs, SMALL_ROUND_PAIRS, check_answers, large_spec, numbered_pairs, published},
-    waiting::TIME_LIMIT,
+    waiting::{TIME_LIMIT, eventually},
 };
 use silhouette_tests::system::caches::with_small_budget;
 
@@ -128,6 +128,25 @@ async fn the_charge_shows_only_the_doublings_of_the_pairs() -> Result<()> {
     }
     let changes: Vec<_> = charges.array_windows().map(|[before, after]| after.cmp(before) as i8).collect();
     ensure!(changes == [0, 0, 1, 0, 1], "the charges are {charges:?}");
+    cluster.passed();
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_notes_of_steps_count_towards_a_quota() -> Result<()> {
+    let (cluster, certificates) = Certificates::cluster(1, Configuration::default_pod()).await?;
+    let (all, spec) = (cluster.client()?, RunSpec::new(RoundSpec::for_named_workers(["w0"])));
+    let run = all.join_run("team/run", "w0", &spec).await?;
+    let step = run.publish(1, [("key", "value")]).note(vec![b'n'; run.max_note_bytes()]).await?.step.round.uid;
+    let team = team_with_quota(&cluster, &certificates, 1 << 20).await?;
+    let too_large = RoundSpec::for_workers(1).max_pairs(100_000);
+    eventually("the quota is charged for the step and its note", async || {
+        let refusal = quota_refusal(team.start_round("team/large", &too_large).await)?;
+        let left: u64 = refusal.metadata("limit").context("the refusal has no limit")?.parse()?;
+        ensure!(left + charge_of(&all, step).await? + run.max_note_bytes() as u64 <= 1 << 20, "{left} bytes are left");
+        Ok(())
+    })
+    .await?;
     cluster.passed();
     Ok(())
 }

@@ -1,7 +1,8 @@
-//! Workers and leaders are killed at random times. All workers still see the same steps, and no noise is drawn twice.
+//! Workers and leaders are killed and paused at random times, and workers fail. All workers still see the same steps, and no noise is drawn twice.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
+    pin::pin,
     sync::Mutex,
     time::Duration,
 };
@@ -9,8 +10,8 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use fastrand::Rng;
 use futures::future::try_join_all;
-use silhouette_client::{ArrayType, Client, ElementType, Error, RoundSpec, Run, RunSpec, RunUid};
-use silhouette_harness::{cluster::Cluster, waiting::eventually};
+use silhouette_client::{ArrayType, Client, ElementType, Error, Reason, RoundSpec, Run, RunSpec, RunUid};
+use silhouette_harness::{cluster::Cluster, configuration::Configuration, waiting::eventually};
 use silhouette_tests::system::seeds;
 use tokio::{
     select,
@@ -19,6 +20,7 @@ use tokio::{
 
 const WORKERS: [&str; 3] = ["w0", "w1", "w2"];
 const STEPS: u64 = 40;
+const FAILURES_PER_STEP: f64 = 0.05;
 
 /// What a worker keeps across its deaths.
 #[derive(Debug, Clone, Copy)]
@@ -36,6 +38,12 @@ struct Observations {
     faults: Vec<String>,
 }
 
+/// How a worker's process has ended by itself.
+enum End {
+    Finished,
+    Failed,
+}
+
 struct Worker<'a> {
     name: &'static str,
     client: Client,
@@ -50,11 +58,14 @@ impl Worker<'_> {
     async fn live(mut self) -> Result<()> {
         let mut longest = 100;
         loop {
-            let (life, before) = (Duration::from_millis(self.random.u64(..longest)), self.saved_step());
-            match timeout(life, self.work()).await {
-                Ok(Ok(())) => return Ok(()),
-                Ok(Err(error)) => ensure!(error.is_retryable(), "{}: {error}", self.name),
-                Err(_killed) => {}
+            let (random, before) = (self.random.fork(), self.saved_step());
+            match disturb(self.work(), longest, random).await {
+                Some(Ok(End::Finished)) => return Ok(()),
+                Some(Ok(End::Failed)) | None => {}
+                Some(Err(error)) => {
+                    let has_other_failed = error.known_reason() == Some(Reason::WorkerFailed);
+                    ensure!(has_other_failed || error.is_retryable(), "{}: {error}", self.name);
+                }
             }
             longest = if self.saved_step() == before { (2 * longest).min(10_000) } else { 100 };
         }
@@ -64,7 +75,7 @@ impl Worker<'_> {
         if let Saved::Step { number, .. } = self.saved { number } else { 0 }
     }
 
-    async fn work(&mut self) -> Result<(), Error> {
+    async fn work(&mut self) -> Result<End, Error> {
         let (run, mut step) = match self.saved {
             Saved::Nothing => (self.client.join_run("faults", self.name, self.spec).await?, 0),
             Saved::Step { run, number, noise } => {
@@ -72,16 +83,20 @@ impl Worker<'_> {
                 let step = self.publish(&run, number, noise).await?;
                 (run, step)
             }
-            Saved::Result { run } => return self.client.finish_run(run, self.name).await,
+            Saved::Result { run } => return self.client.finish_run(run, self.name).await.map(|()| End::Finished),
         };
         while step < STEPS {
+            if self.random.f64() < FAILURES_PER_STEP {
+                run.fail().await;
+                return Ok(End::Failed);
+            }
             let (number, noise) = (step + 1, self.random.u64(..).to_le_bytes());
             self.saved = Saved::Step { run: run.uid(), number, noise };
             self.observations.lock().unwrap().drawn.entry((number, self.name.to_owned())).or_insert(noise);
             step = self.publish(&run, number, noise).await?;
         }
         self.saved = Saved::Result { run: run.uid() };
-        run.finish().await
+        run.finish().await.map(|()| End::Finished)
     }
 
     async fn publish(&self, run: &Run, number: u64, noise: [u8; 8]) -> Result<u64, Error> {
@@ -106,12 +121,31 @@ impl Worker<'_> {
     }
 }
 
-async fn keep_killing_leaders(cluster: &mut Cluster, random: &mut Rng) -> Result<()> {
+/// Interrupts a worker within this many milliseconds, again and again. Each time it is either paused, or killed, which gives `None`.
+async fn disturb<T>(work: impl Future<Output = T>, longest: u64, mut random: Rng) -> Option<T> {
+    let mut work = pin!(work);
+    loop {
+        match timeout(Duration::from_millis(random.u64(..longest)), &mut work).await {
+            Ok(end) => return Some(end),
+            Err(_) if random.bool() => return None,
+            Err(_) => sleep(Duration::from_millis(random.u64(..200))).await,
+        }
+    }
+}
+
+async fn keep_disturbing_leaders(cluster: &mut Cluster, random: &mut Rng) -> Result<()> {
     loop {
         sleep(Duration::from_millis(random.u64(200..2_000))).await;
         let leader = cluster.leader().await?;
-        cluster.node_mut(leader).kill()?;
-        cluster.node_mut(leader).start().await?;
+        let leader = cluster.node_mut(leader);
+        if random.bool() {
+            leader.kill()?;
+            leader.start().await?;
+        } else {
+            leader.process()?.pause()?;
+            sleep(Duration::from_millis(random.u64(..2_000))).await;
+            leader.process()?.resume()?;
+        }
         cluster.all_ready().await?;
     }
 }
@@ -131,7 +165,7 @@ async fn run_with_faults(min_workers: u32) -> Result<()> {
     }
     select! {
         lived = try_join_all(lives) => lived.map(drop),
-        failed = keep_killing_leaders(&mut cluster, &mut random) => failed,
+        failed = keep_disturbing_leaders(&mut cluster, &mut random) => failed,
     }
     .with_context(|| format!("SILHOUETTE_SEED={seed}"))?;
 
@@ -163,4 +197,23 @@ async fn if_each_step_needs_all_workers() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn if_steps_go_on_without_absent_workers() -> Result<()> {
     run_with_faults(2).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn if_the_node_has_fewer_watches_than_the_run_has_workers() -> Result<()> {
+    let cluster = Cluster::of(1, Configuration::short_times().number("limits.watches", 1)).await?;
+    let (client, spec) = (cluster.client()?, RunSpec::new(RoundSpec::for_named_workers(WORKERS)));
+    let work = async |(position, name): (u64, &str)| {
+        // The first two wait for the agreement, which only one of them can watch.
+        sleep(Duration::from_millis(300 * position)).await;
+        let run = client.join_run("few-watches", name, &spec).await?;
+        for number in 1..=3 {
+            let published = run.publish(number, [(name, "value")]).await?;
+            ensure!(published.is_counted && published.step.number == number, "{published:?}");
+        }
+        Ok(())
+    };
+    try_join_all((0..).zip(WORKERS).map(work)).await?;
+    cluster.passed();
+    Ok(())
 }

@@ -116,10 +116,12 @@ enum Benchmark {
         #[arg(long = "case", value_name = "CASE")]
         cases: Vec<capacity::Case>,
     },
-    /// Python's `Steps`.
+    /// Python's `Steps`, beside an earlier release.
     Steps {
         /// An interpreter with the optimised package.
         python: PathBuf,
+        #[command(flatten)]
+        builds: Builds,
     },
     /// The command line and Python beside the Rust library.
     Interfaces {
@@ -232,7 +234,7 @@ impl Benchmark {
             Self::Checks { builds, keys } => checks::measure(report, builds, *keys).await,
             Self::Defaults(builds) => defaults::measure(report, builds).await,
             Self::Capacity { builds, cases } => capacity::measure(report, builds, cases).await,
-            Self::Steps { python } => steps::measure(report, python).await,
+            Self::Steps { python, builds } => steps::measure(report, python, builds).await,
             Self::Interfaces { python } => interfaces::measure(report, python).await,
             Self::Step { etcd } => iteration::measure(report, etcd).await,
             Self::Cores => cores::measure(report, graph).await,

@@ -1,4 +1,4 @@
-"""The workers of steps.rs: steps.py ENDPOINTS TASK, or steps.py ENDPOINT long STEPS NODE_PID NODE_DATA.
+"""The workers of steps.rs: steps.py ENDPOINTS TASK ARGUMENT...
 
 It runs in the cluster's folder, and prints its figures as JSON.
 """
@@ -11,6 +11,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -24,80 +25,119 @@ from relay import running_relay
 # The name of a measure, our figure, and the one that it is compared with.
 type Figures = list[tuple[str, float, float]]
 
-WORKERS = ["w0", "w1", "w2", "w3"]
 PAIRS = 1_000
-OWN_KEYS = {worker: range(number, PAIRS, len(WORKERS)) for number, worker in enumerate(WORKERS)}
-# With room for a count from each worker, which the step that is written by hand keeps in the same round.
-SPEC = RoundSpec(workers=WORKERS, max_pairs=PAIRS + len(WORKERS), max_key_bytes=16, value_type=int)
-
 TIMED_STEPS = 50
-TRIALS = 7
 SAMPLE_EVERY_STEPS = 10
+GRACE_PERIOD, STEPS_WITH_ALL, STEPS_WITHOUT_ONE = 3, 5, 20
 
 TABLE_ROWS, ROW, TRAFFIC_STEPS, ROWS_PER_STEP = 300_000, np.dtype((np.float32, 16)), 30, 8
 ARRAY, ARRAY_STEPS = np.dtype((np.float32, 100_000)), 10
 FINISHED_RUNS = 1_000
 
 
-def check_step(found: list[int], counts: list[int], step: int) -> None:
-    """Fails unless a worker has read all values of this step."""
-    if found != list(range(step, step + PAIRS)) or counts != [step] * len(WORKERS):
-        raise ValueError(f"step {step} has wrong values")
+@dataclass(frozen=True)
+class Worker:
+    """One worker of a loop, in each step of which the workers publish `PAIRS` pairs together, and each reads all."""
+
+    name: str
+    names: list[str]
+
+    @property
+    def spec(self) -> RoundSpec:
+        """It has room for a count from each worker, which the loop that is written by hand keeps in the same round."""
+        return RoundSpec(workers=self.names, max_pairs=PAIRS + len(self.names), max_key_bytes=16, value_type=int)
+
+    def create_pairs(self, step: int) -> list[tuple[int, int]]:
+        """Returns this worker's part of a step."""
+        return [(key, key + step) for key in range(self.names.index(self.name), PAIRS, len(self.names))]
+
+    def check_step(self, found: list[int], counts: list[int], step: int) -> None:
+        """Fails unless it has read all values of this step."""
+        if found != list(range(step, step + PAIRS)) or counts != [step] * len(self.names):
+            raise ValueError(f"step {step} has wrong values")
 
 
-def time_by_hand(endpoints: str, name: str, worker: str) -> float:
-    """Returns the seconds per step of a loop with one round per step, which saves nothing."""
+def name_workers(count: int) -> list[str]:
+    """Returns the names of this many workers."""
+    return [f"w{number}" for number in range(count)]
+
+
+def run_by_hand(endpoints: str, name: str, worker: Worker, steps: int) -> Iterator[int]:
+    """Runs the loop with one round per step, saves nothing, and yields after each step."""
     with connect(endpoints) as client:
-        for step in range(TIMED_STEPS + 1):
-            round = client.start_round(f"{name}/step-{step}", SPEC)
-            client.publish(round, worker, [(worker, step), *((key, key + step) for key in OWN_KEYS[worker])])
-            client.wait(round)
-            if step >= 2 and worker == WORKERS[0]:
-                client.delete_round(f"{name}/step-{step - 2}")
-            found = client.get_many(round, [*range(PAIRS), *WORKERS])
-            check_step(found[:PAIRS], found[PAIRS:], step)
-            if step == 0:
-                begun = time.perf_counter()
-    return (time.perf_counter() - begun) / TIMED_STEPS
-
-
-def run_steps(endpoints: str, name: str, worker: str, steps: int, **options: Any) -> Iterator[int]:
-    """Runs the same loop with `Steps`, and yields after each step."""
-    with connect(endpoints, **options) as client:
-        run = Steps(client, name, worker=worker, workers=WORKERS, folder=worker, spec=SPEC)
+        spec = worker.spec
         for step in range(steps):
-            run.publish([(key, key + step) for key in OWN_KEYS[worker]], public=[step], state=b"%08d" % step)
-            check_step(client.get_many(run.round, range(PAIRS)), [count for [count] in run.public.values()], step)
+            round = client.start_round(f"{name}/step-{step}", spec)
+            client.publish(round, worker.name, [(worker.name, step), *worker.create_pairs(step)])
+            client.wait(round)
+            if step >= 2 and worker.name == worker.names[0]:
+                client.delete_round(f"{name}/step-{step - 2}")
+            found = client.get_many(round, [*range(PAIRS), *worker.names])
+            worker.check_step(found[:PAIRS], found[PAIRS:], step)
             yield step
-        run.finish()
 
 
-def time_steps(endpoints: str, name: str, worker: str) -> float:
-    """Returns the seconds per step of `Steps`. The first step, in which the workers meet, does not count."""
-    ends = [time.perf_counter() for _ in run_steps(endpoints, name, worker, TIMED_STEPS + 1)]
+def run_steps(endpoints: str, name: str, worker: Worker, steps: int, **options: Any) -> Iterator[int]:
+    """Runs the same loop with `Steps`. It uses only what the last release has too."""
+    with connect(endpoints, **options) as client:
+        run = Steps(client, name, worker=worker.name, workers=worker.names, folder=worker.name, spec=worker.spec)
+        for step in range(steps):
+            run.publish(worker.create_pairs(step), public=[step], state=b"%08d" % step)
+            found = client.get_many(run.round, range(PAIRS))
+            worker.check_step(found, [count for [count] in run.public.values()], step)
+            yield step
+
+
+def time_worker(loop: str, endpoints: str, name: str, worker: Worker) -> float:
+    """Returns the seconds per step. The first step, in which the workers meet, does not count."""
+    run = run_by_hand if loop == "hand" else run_steps
+    ends = [time.perf_counter() for _ in run(endpoints, name, worker, TIMED_STEPS + 1)]
     return (ends[-1] - ends[0]) / TIMED_STEPS
 
 
-@contextlib.contextmanager
-def start_workers[Result]() -> Iterator[Callable[[Callable[[str], Result]], list[Result]]]:
-    """Yields a function that runs some work in a process per worker. The first failure ends all of them."""
-    with multiprocessing.get_context("spawn").Pool(len(WORKERS)) as pool:
-        yield lambda work: list(pool.imap_unordered(work, WORKERS))
+def run_workers[Result](count: int, work: Callable[[Worker], Result]) -> list[Result]:
+    """Runs some work in a process per worker. The first failure ends all of them."""
+    names = name_workers(count)
+    with multiprocessing.get_context("spawn").Pool(count) as pool:
+        return list(pool.imap_unordered(work, [Worker(name, names) for name in names]))
 
 
-def measure_time(endpoints: str) -> Figures:
-    """Lets both loops take turns at going first, and compares the trial with the median ratio."""
-    trials = []
-    with start_workers() as run:
-        for trial in range(TRIALS):
-            loops = {
-                "steps": partial(time_steps, endpoints, f"steps-{trial}"),
-                "hand": partial(time_by_hand, endpoints, f"hand-{trial}"),
-            }
-            times = {loop: 1000 * median(run(loops[loop])) for loop in sorted(loops, reverse=trial % 2 == 1)}
-            trials.append((times["steps"] / times["hand"], times["steps"], times["hand"]))
-    _, ours, by_hand = sorted(trials)[TRIALS // 2]
-    return [("a step of 4 workers and 1,000 pairs", ours, by_hand)]
+def measure_time(endpoints: str, loop: str, name: str, workers: str) -> Figures:
+    """Returns the milliseconds per step of the loop `steps` or `hand`, and the number of its steps."""
+    return [
+        (loop, 1000 * median(run_workers(int(workers), partial(time_worker, loop, endpoints, name))), TIMED_STEPS + 1)
+    ]
+
+
+def time_absence(endpoints: str, worker: Worker) -> float:
+    """Returns the seconds that the later steps took beyond their median. The last worker vanishes before them."""
+    name, minimum = f"absence-{len(worker.names)}", len(worker.names) - 1
+    with connect(endpoints) as client:
+        run = Steps(
+            client,
+            name,
+            worker=worker.name,
+            workers=worker.names,
+            folder=worker.name,
+            spec=worker.spec,
+            min_workers=minimum,
+            grace_period=GRACE_PERIOD,
+            skip_missed=True,
+        )
+        while run.step < STEPS_WITH_ALL or len(run.present) <= minimum:
+            run.publish(worker.create_pairs(run.step))
+        if worker.name == worker.names[-1]:
+            return 0
+        for _ in range(STEPS_WITHOUT_ONE):
+            run.publish(worker.create_pairs(run.step))
+        waits = [record.waiting for record in run.history[-STEPS_WITHOUT_ONE:]]
+        return sum(waits) - len(waits) * median(waits)
+
+
+def measure_absence(endpoints: str, workers: str) -> Figures:
+    """Compares the time that a dead worker costs the others with the grace period."""
+    lost = max(run_workers(int(workers), partial(time_absence, endpoints)))
+    return [(f"time lost to a dead worker among {workers}", lost, GRACE_PERIOD)]
 
 
 def create_vectors() -> np.ndarray:
@@ -134,18 +174,14 @@ def measure_traffic(endpoints: str) -> Figures:
         return [("30 steps of 8 rows in 300,000: traffic", relay.carried_bytes / 1e6, vectors.nbytes / 1e6)]
 
 
-def measure_array_traffic(endpoints: str) -> Figures:
-    """Counts all bytes of one worker in runs of arrays, beside those of its own array and of those that it reads."""
-    figures = []
-    for count in (4, 16):
-        names = [f"w{number}" for number in range(count)]
-        with running_relay(endpoints.split(",")[0]) as relay, ThreadPoolExecutor(count) as pool:
-            addresses = [relay.endpoint, *[endpoints] * (count - 1)]
-            list(pool.map(partial(exchange_arrays, names), names, addresses))
-            least = (count + 1) * ARRAY.itemsize
-            title = f"a step of {count} workers with arrays of 400 KB: traffic"
-            figures.append((title, relay.carried_bytes / ARRAY_STEPS / 1e6, least / 1e6))
-    return figures
+def measure_array_traffic(endpoints: str, workers: str) -> Figures:
+    """Counts all bytes of one worker in a run of arrays, beside those of its own array and of those that it reads."""
+    names = name_workers(count := int(workers))
+    with running_relay(endpoints.split(",")[0]) as relay, ThreadPoolExecutor(count) as pool:
+        addresses = [relay.endpoint, *[endpoints] * (count - 1)]
+        list(pool.map(partial(exchange_arrays, names), names, addresses))
+        title = f"a step of {count} workers with arrays of 400 KB: traffic"
+        return [(title, relay.carried_bytes / ARRAY_STEPS / 1e6, (count + 1) * ARRAY.itemsize / 1e6)]
 
 
 def exchange_arrays(names: list[str], worker: str, endpoints: str) -> None:
@@ -170,7 +206,8 @@ def count_leftovers(endpoint: str) -> Figures:
             run = Steps(client, f"team/sweep-{number}", worker="w0", workers=["w0"], folder="sweep", spec=spec)
             run.publish({"x": number})
             run.finish()
-        return [(f"rounds that {FINISHED_RUNS:,} finished runs leave", len(client.list_rounds()), 0)]
+        left = sum(round.id.startswith("team/sweep-") for round in client.list_rounds())
+        return [(f"rounds that {FINISHED_RUNS:,} finished runs leave", left, 0)]
 
 
 def read_memory(pid: int) -> int:
@@ -187,13 +224,13 @@ def read_disk(folder: Path) -> int:
     return total
 
 
-def sample_long_run(endpoint: str, steps: int, node: int, data: Path, worker: str) -> list[dict[str, int]]:
+def sample_long_run(endpoint: str, steps: int, node: int, data: Path, worker: Worker) -> list[dict[str, int]]:
     """Runs a worker within its team's share, and returns what it and the node have used over time."""
     credentials = {"ca_certificate": "certs/ca.crt", "token_file": "certs/worker.token"}
     return [
         {
             "a worker's memory": read_memory(os.getpid()),
-            "a worker's disk": read_disk(Path(worker)),
+            "a worker's disk": read_disk(Path(worker.name)),
             "the node's memory": read_memory(node),
             "the node's disk": read_disk(data),
         }
@@ -204,8 +241,7 @@ def sample_long_run(endpoint: str, steps: int, node: int, data: Path, worker: st
 
 def measure_long_run(endpoint: str, steps: str, node: str, data: str) -> Figures:
     """Compares the peaks of a run's second half with those of its first."""
-    with start_workers() as run:
-        workers = run(partial(sample_long_run, endpoint, int(steps), int(node), Path(data)))
+    workers = run_workers(4, partial(sample_long_run, endpoint, int(steps), int(node), Path(data)))
     half = len(workers[0]) // 2
 
     def peak(measure: str, part: slice) -> float:
@@ -216,6 +252,7 @@ def measure_long_run(endpoint: str, steps: str, node: str, data: str) -> Figures
 
 TASKS: dict[str, Callable[..., Figures]] = {
     "time": measure_time,
+    "absence": measure_absence,
     "table": publish_table,
     "traffic": measure_traffic,
     "arrays": measure_array_traffic,

@@ -62,7 +62,8 @@ SINCE, the time of the last change. The states are:
   Joining    too few workers have joined
   Running    workers compute or publish
   Stalled    a step needs a worker that has failed or finished, or has been
-             waiting for ten minutes
+             waiting for ten minutes; or no worker has published for that
+             long, and for ten times as long as the last step took
   Stopped    all workers have left, and can resume
   Finishing  some workers have finished
   Failed     the run cannot continue; `run describe` says why"

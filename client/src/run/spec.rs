@@ -56,7 +56,7 @@ impl RunSpec {
         self
     }
 
-    /// Sets how long a step that has its minimum waits for the other active workers. The default is a minute.
+    /// Sets how long a step that has [its minimum](Self::skip_missed) waits for the other active workers. The default is a minute.
     pub const fn grace_period(mut self, period: Duration) -> Self {
         self.grace_period = Some(period);
         self

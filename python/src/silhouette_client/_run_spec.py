@@ -18,6 +18,9 @@ from .rounds import RoundSpec
 RETENTION = 8 * 24 * 3600
 """Seconds for which a step is kept by default, so that a worker can be down for a week."""
 
+GRACE_PERIOD = 60
+"""Seconds for which a step that has its minimum waits for the other workers by default."""
+
 SKIPPING = (
     "min_workers needs skip_missed=True. A worker then skips the steps that it has missed, so every step must contain "
     "all that the workers share: publish the changed model, and not the change"
@@ -58,9 +61,11 @@ def checked_workers(workers: Sequence[str], worker: str) -> list[str]:
     return list(workers)
 
 
-def checked_minimum(min_workers: int | None, workers: int, skip_missed: bool) -> int | None:
+def checked_minimum(min_workers: int | None, workers: int, skip_missed: bool, grace_period: float | None) -> int | None:
     """Returns the number of workers that a step needs, or `None` if it needs all."""
     if min_workers is None:
+        if grace_period is not None:
+            raise ValueError("grace_period needs min_workers; to limit this worker's own wait, pass timeout")
         return None
     if not isinstance(min_workers, int | np.integer) or not 1 <= min_workers <= workers:
         raise ValueError(f"min_workers is a whole number from 1 to {workers}")

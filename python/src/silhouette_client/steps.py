@@ -84,8 +84,8 @@ class Steps:
             again, and waits for it. Without `resume`, a saved step is an error.
         timeout: The seconds for which this worker waits for the others in each step. The run goes on afterwards.
         min_workers: The number of workers that a step needs. By default, it needs all.
-        grace_period: The seconds for which a step that has `min_workers` waits for the others. Later steps do not wait
-            for a worker that has missed one, until it is back.
+        grace_period: The seconds for which a step that has `min_workers` waits for the others; 60 by default. Later
+            steps do not wait for a worker that has missed one, until it is back.
         skip_missed: Confirms that every step contains all that the workers share, as `min_workers` requires. Workers
             that add up the changes of each step would silently end with different results.
 
@@ -124,7 +124,7 @@ class Steps:
         resume: bool = False,
         timeout: float | None = None,
         min_workers: int | None = None,
-        grace_period: float = 60,
+        grace_period: float | None = None,
         skip_missed: bool = False,
     ) -> None:
         if not isinstance(client, Client):
@@ -143,8 +143,8 @@ class Steps:
             round=_run_spec.step_spec(spec, names),
             array=None if array is None else _run_spec.array_type(array),
             settings=_run_spec.settings_as_json(settings or {}),
-            min_workers=_run_spec.checked_minimum(min_workers, len(names), skip_missed),
-            grace_period=grace_period,
+            min_workers=_run_spec.checked_minimum(min_workers, len(names), skip_missed, grace_period),
+            grace_period=grace_period or _run_spec.GRACE_PERIOD,
         )
         self._identity = self._spec.identity(inputs)
         self.step, self.state, self.public, self.counted, self.finished = 0, _checked_state(state), {}, False, False

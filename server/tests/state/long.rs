@@ -1,3 +1,4 @@
-//! Sweeps over many schedules. `make test` leaves them out, and `make test-long` runs them.
+//! Sweeps over many schedules and steps. `make test` leaves them out, and `make test-long` runs them.
 
+mod day_of_steps;
 mod determinism;

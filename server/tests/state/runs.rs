@@ -12,8 +12,8 @@ use silhouette_server::{
 
 use crate::machine::{Machine, encoded, limits, publish, uid, worker};
 
-const RUN: RunUid = RunUid([0xaa; 16]);
-const WORKERS: [&str; 3] = ["a", "b", "c"];
+pub(crate) const RUN: RunUid = RunUid([0xaa; 16]);
+pub(crate) const WORKERS: [&str; 3] = ["a", "b", "c"];
 const GRACE_MS: u64 = 5_000;
 
 fn run_spec(min_workers: u32) -> RunSpec {
@@ -24,7 +24,7 @@ fn run_spec(min_workers: u32) -> RunSpec {
 
 impl Machine {
     /// A cluster with a run that all workers have joined, and their sessions.
-    fn with_run(min_workers: u32) -> (Self, [LogIndex; 3]) {
+    pub(crate) fn with_run(min_workers: u32) -> (Self, [LogIndex; 3]) {
         let mut machine = Self::latest_cluster();
         let sessions = WORKERS.map(|name| machine.join(name, run_spec(min_workers), None).unwrap());
         (machine, sessions)
@@ -153,6 +153,29 @@ fn a_failure_stops_those_who_wait_but_not_a_worker_that_has_resumed_since() {
     machine.join("b", run_spec(3), None).unwrap();
     machine.unchanged(|machine| machine.leave("b", of_b, Attendance::Failed));
     assert_eq!(machine.state_of_run(), RunState::Running);
+}
+
+#[test]
+fn a_run_whose_workers_are_all_silent_is_stalled_unless_its_steps_take_that_long() {
+    const MINUTE_MS: u64 = 60_000;
+    let (mut machine, _) = Machine::with_run(3);
+    let state_after = |machine: &mut Machine, minutes| {
+        machine.wait(minutes * MINUTE_MS);
+        machine.apply(Command::Tick).unwrap();
+        machine.state_of_run()
+    };
+    assert_eq!(state_after(&mut machine, 60), RunState::Running);
+    machine.publish_step(1, &WORKERS);
+    machine.encode_step(1);
+    assert_eq!(state_after(&mut machine, 599), RunState::Running);
+    assert_eq!(state_after(&mut machine, 1), RunState::Stalled);
+
+    for n in [2, 3] {
+        machine.publish_step(n, &WORKERS);
+        machine.encode_step(n);
+    }
+    assert_eq!(state_after(&mut machine, 9), RunState::Running);
+    assert_eq!(state_after(&mut machine, 1), RunState::Stalled);
 }
 
 /// Starts an ordinary round with the id of a step, as release 0.10 did.

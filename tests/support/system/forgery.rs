@@ -29,7 +29,7 @@ use silhouette_proto::v1::{
     mirroring_client::MirroringClient,
     mirroring_server::{Mirroring, MirroringServer},
     retrieval_server::{Retrieval, RetrievalServer},
-    rounds_server,
+    rounds_server, runs_server,
 };
 use tokio::{net::TcpListener, task::JoinSet};
 use tonic::{
@@ -62,6 +62,8 @@ pub enum Forgery {
     /// Passes calls about the round with the first id on to that with the second, which is equally long. Every proxy does
     /// this, as if the liar had got all calls of the service `Rounds`.
     OtherRound(&'static str, &'static str),
+    /// Replaces the first note of a step with the second, which is equally long.
+    Note(&'static str, &'static str),
 }
 
 /// The requests for hints, encodings and answers that a proxy has received.
@@ -72,7 +74,7 @@ pub struct Received {
     pub queries: Vec<Bytes>,
 }
 
-/// A proxy for each node. They serve rounds and retrieval but no list of members, and end when they are dropped.
+/// A proxy for each node. They serve rounds, runs and retrieval but no list of members, and end when they are dropped.
 #[derive(Debug)]
 pub struct Proxies {
     endpoints: Vec<String>,
@@ -88,6 +90,13 @@ struct Shared {
     received: Mutex<Vec<Received>>,
 }
 
+impl Shared {
+    /// Whether the proxy with this index is the liar. It becomes the liar if there is none yet.
+    fn lies(&self, index: usize) -> bool {
+        !self.is_honest.load(Ordering::SeqCst) && *self.liar.get_or_init(|| index) == index
+    }
+}
+
 impl Proxies {
     /// Starts a proxy on a free port for each of these client addresses.
     pub async fn start(nodes: &[String], forgery: Forgery) -> Result<Self> {
@@ -99,7 +108,8 @@ impl Proxies {
             endpoints.push(listener.local_addr()?.to_string());
             let node = wire::connect(node)?;
             let server = Server::builder()
-                .add_service(RoundsProxy(node.channel.clone(), forgery))
+                .add_service(RoundsProxy { index, node: node.channel.clone(), shared: Arc::clone(&shared) })
+                .add_service(RunsProxy { index, node: node.channel.clone(), shared: Arc::clone(&shared) })
                 .add_service(MirroringServer::new(MirroringProxy(node.channel.clone())))
                 .add_service(RetrievalServer::new(RetrievalProxy { index, node, shared: Arc::clone(&shared) }));
             servers.spawn(server.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
@@ -128,15 +138,22 @@ impl Proxies {
     }
 }
 
-/// Passes the service `Rounds` on without decoding its messages.
+/// Passes a service on without decoding its messages.
 #[derive(Clone)]
-struct RoundsProxy(Channel, Forgery);
-
-impl NamedService for RoundsProxy {
-    const NAME: &'static str = rounds_server::SERVICE_NAME;
+struct BytesProxy<const IS_FOR_RUNS: bool> {
+    index: usize,
+    node: Channel,
+    shared: Arc<Shared>,
 }
 
-impl Service<http::Request<Body>> for RoundsProxy {
+type RoundsProxy = BytesProxy<false>;
+type RunsProxy = BytesProxy<true>;
+
+impl<const IS_FOR_RUNS: bool> NamedService for BytesProxy<IS_FOR_RUNS> {
+    const NAME: &'static str = if IS_FOR_RUNS { runs_server::SERVICE_NAME } else { rounds_server::SERVICE_NAME };
+}
+
+impl<const IS_FOR_RUNS: bool> Service<http::Request<Body>> for BytesProxy<IS_FOR_RUNS> {
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<Self::Response, Infallible>;
@@ -146,15 +163,24 @@ impl Service<http::Request<Body>> for RoundsProxy {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let (mut node, forgery) = (self.0.clone(), self.1);
+        let Self { index, mut node, shared } = self.clone();
+        let forgery = shared.forgery;
         let forge = move |bytes: Bytes| match forgery {
             Forgery::OtherRound(asked, other) => replace(&bytes, asked.as_bytes(), other.as_bytes()),
             _ => bytes,
         };
         let request = request.map(|body| Body::new(body.map_frame(move |frame| frame.map_data(forge))));
+        let forge_note = move |bytes: Bytes| match forgery {
+            Forgery::Note(note, other) => {
+                let forged = replace(&bytes, note.as_bytes(), other.as_bytes());
+                if forged != bytes && shared.lies(index) { forged } else { bytes }
+            }
+            _ => bytes,
+        };
         let response = async move {
             poll_fn(|context| node.poll_ready(context)).await?;
-            node.call(request).await
+            let forge = |body: Body| Body::new(body.map_frame(move |frame| frame.map_data(&forge_note)));
+            node.call(request).await.map(|response| response.map(forge))
         };
         Box::pin(async {
             Ok(response.await.unwrap_or_else(|error| Status::unavailable(error.to_string()).into_http()))
@@ -180,9 +206,8 @@ type Answer<T> = Result<Response<T>, Status>;
 type Parts<T> = BoxStream<'static, Result<T, Status>>;
 
 impl RetrievalProxy {
-    /// Whether this proxy is the liar. It becomes the liar if there is none yet.
     fn lies(&self) -> bool {
-        !self.shared.is_honest.load(Ordering::SeqCst) && *self.shared.liar.get_or_init(|| self.index) == self.index
+        self.shared.lies(self.index)
     }
 
     async fn shape(&self, uid: String) -> Result<v1::Shape, Status> {

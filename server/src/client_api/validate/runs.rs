@@ -125,6 +125,8 @@ fn run_spec(given: &v1::RunSpec, limits: &Limits, fields: &mut Fields) -> Option
     let workers: Vec<WorkerName> = names.iter().filter_map(|name| name.parse().ok()).collect();
     let count = workers.len() as u32;
     fields.require("min_workers", given.min_workers <= count, "min_workers must not exceed the number of workers");
+    let has_idle_grace = given.grace_period_ms > 0 && given.min_workers == 0;
+    fields.require("grace_period_ms", !has_idle_grace, "a grace period needs min_workers");
     let spec = RunSpec {
         workers,
         settings: given.settings.clone().into_iter().collect(),

@@ -9,6 +9,9 @@ use crate::{
 /// How long workers may wait for others before their run counts as stalled.
 const STALL_MS: u64 = 600_000;
 
+/// While no worker waits, the run is stalled only after this many times the duration of its last step, since all may be computing.
+const QUIET_STEPS: u64 = 10;
+
 /// How a run is doing; `runs.proto` describes each state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunState {
@@ -111,6 +114,14 @@ impl State {
         }
     }
 
+    /// Whether no worker has published for so long that all were probably killed. Before the first step, nothing tells how long that is.
+    fn has_gone_quiet(&self, run: &Run) -> bool {
+        let ready_at = |number| Some(self.step_round(run, number)?.ready()?.ready_at);
+        let Some(last) = ready_at(run.step).filter(|_| self.open_step(run).is_none()) else { return false };
+        let duration_ms = last.0.saturating_sub(ready_at(run.step - 1).unwrap_or(run.started_at).0);
+        run.changed_at.after(STALL_MS.max(QUIET_STEPS * duration_ms)) <= self.clock()
+    }
+
     pub fn run_state(&self, run: &Run) -> RunState {
         if self.run_failure(run).is_some() {
             return RunState::Failed;
@@ -133,6 +144,8 @@ impl State {
             RunState::Stopped
         } else if is_joining {
             RunState::Joining
+        } else if self.has_gone_quiet(run) {
+            RunState::Stalled
         } else {
             RunState::Running
         }

@@ -2,6 +2,7 @@
 //! where it runs. The ignored tests take minutes each; `make soak-kubernetes` runs them.
 
 mod applying;
+mod click_model;
 mod computing;
 mod correcting;
 mod disks;

@@ -87,7 +87,6 @@ async fn the_example_finds_every_distance_although_a_worker_and_the_leader_are_d
         terminal.run(&commands_under(heading)?.replace("graph/examples/friends.txt", &file.to_string_lossy())).await?;
     }
 
-    // Worker 0 is the one that deletes old steps.
     let first_worker = "--selector=job-name=shortest-paths,batch.kubernetes.io/job-completion-index=0";
     let log = async || sandbox.kubectl(&["logs", first_worker, "--tail=-1"]).await;
     within(TIME_LIMIT, "the run is under way", async || {
@@ -106,8 +105,6 @@ async fn the_example_finds_every_distance_although_a_worker_and_the_leader_are_d
 
     let rounds = async || sandbox.kubectl(&["exec", "demo-0", "--", "silhouettectl", "round", "list", "-o=name"]).await;
     sandbox.wait("slc/demo", "condition=Ready").await?;
-    assert_eq!(rounds().await?.lines().count(), 4, "only the last two steps are left, with two rounds each");
-    terminal.run(&commands_under("Clean up")?).await?;
-    assert_eq!(rounds().await?, "");
+    assert_eq!(rounds().await?, "", "a finished run leaves nothing");
     terminal.passed().await
 }

@@ -1,4 +1,4 @@
-"""One worker that of federated learning, which trains a model of clicks. The README beside it says who learns what."""
+"""One worker of federated learning, which trains a model of clicks. The README beside it says who learns what."""
 
 import argparse
 

@@ -38,7 +38,7 @@ impl RunCommand {
         let client = session.client()?;
         match self {
             Self::List(List {}) => {
-                session.show(&Runs(client.list_runs().await?.into_iter().map(RunDocument::from).collect()))?
+                session.show(&Runs(client.list_runs().await?.into_iter().map(RunDocument::from).collect()))?;
             }
             Self::Watch(watch) => watch.run(session, &client).await?,
             Self::Describe(Describe { name }) => session.show(&RunDocument::from(client.get_run(&name).await?))?,

@@ -156,7 +156,7 @@ fn describe_means<'a>(notes: impl Iterator<Item = &'a Value>) -> Option<String> 
     for note in notes {
         match note {
             Value::Array(list) => {
-                list.iter().enumerate().for_each(|(position, value)| add(position, String::new(), value))
+                list.iter().enumerate().for_each(|(position, value)| add(position, String::new(), value));
             }
             Value::Object(named) => named.iter().for_each(|(name, value)| add(0, format!("{name}="), value)),
             _ => {}

@@ -39,7 +39,7 @@ soak-run-year:
 soak-build-day soak-build-sizes: build
 
 soak-run-day:
-	$(NEXTEST) --profile long --test state long::day_of_steps::
+	$(NEXTEST) --profile long --run-ignored only --test state long::day_of_steps::
 	SILHOUETTE_BINARIES="$(BIN)" $(NEXTEST) --profile long --no-capture --run-ignored only --test system long::busy_day::
 
 soak-run-sizes:

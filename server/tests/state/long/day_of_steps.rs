@@ -1,4 +1,4 @@
-//! A hundred steps per second, in simulated time, never bring a default pod near its limit on ended rounds.
+//! The steps of a run count as ended rounds for only ten minutes of simulated time, however long it goes on.
 
 use silhouette_server::{
     ids::{MemberId, RoundUid},
@@ -10,11 +10,7 @@ use crate::{
     runs::{RUN, WORKERS},
 };
 
-const STEP_MS: u64 = 10;
-const STEPS_PER_MINUTE: u64 = 60_000 / STEP_MS;
-
-/// The steps of eleven minutes. A default pod admits 500,000 ended rounds.
-const MAX_ENDED_ROUNDS: usize = 66_000;
+const MINUTE_MS: u64 = 60_000;
 
 fn take_step(machine: &mut Machine, number: u64) {
     let (uid, run) = (RoundUid(u128::from(number).to_le_bytes()), machine.live_run(RUN).unwrap());
@@ -33,16 +29,25 @@ fn take_step(machine: &mut Machine, number: u64) {
         let Due::Command(command) = due else { panic!("the last publication seals a step") };
         machine.apply(command).unwrap();
     }
-    machine.wait(STEP_MS);
 }
 
-/// Nothing changes after the first ten minutes, so only `make soak PARTS=day` takes the whole day.
-#[test]
-fn ended_steps_do_not_pile_up() {
-    let minutes = if std::env::var_os("SILHOUETTE_SOAK").is_some() { 24 * 60 } else { 12 };
-    let (mut machine, _) = Machine::with_run(3);
-    for number in 1..=minutes * STEPS_PER_MINUTE {
+fn keep_stepping(minutes: u64, steps_per_minute: u64) {
+    let ((mut machine, _), most) = (Machine::with_run(3), 11 * steps_per_minute as usize);
+    for number in 1..=minutes * steps_per_minute {
         take_step(&mut machine, number);
-        assert!(machine.live_round_count() <= 2 && machine.ended_round_count() <= MAX_ENDED_ROUNDS, "step {number}");
+        machine.wait(MINUTE_MS / steps_per_minute);
+        assert!(machine.live_round_count() <= 2 && machine.ended_round_count() <= most, "step {number}");
     }
+}
+
+#[test]
+fn ended_steps_do_not_pile_up_in_a_day() {
+    keep_stepping(24 * 60, 2);
+}
+
+/// That leaves at most 66,000 ended rounds, and a default pod admits 500,000. Their number is steady after ten minutes.
+#[test]
+#[ignore = "make soak PARTS=day"]
+fn ended_steps_are_freed_as_fast_as_a_hundred_per_second_come() {
+    keep_stepping(12, 6_000);
 }

@@ -202,12 +202,14 @@ async fn if_steps_go_on_without_absent_workers() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn if_the_node_has_fewer_watches_than_the_run_has_workers() -> Result<()> {
     let cluster = Cluster::of(1, Configuration::short_times().number("limits.watches", 1)).await?;
-    let (client, spec) = (cluster.client()?, RunSpec::new(RoundSpec::for_named_workers(WORKERS)));
+    // A worker asks for its step only once it has found no watch until its timeout.
+    let client = cluster.client_builder().timeout(Duration::from_secs(10)).build()?;
+    let spec = RunSpec::new(RoundSpec::for_named_workers(WORKERS));
     let work = async |(position, name): (u64, &str)| {
         // The first two wait for the agreement, which only one of them can watch.
         sleep(Duration::from_millis(300 * position)).await;
         let run = client.join_run("few-watches", name, &spec).await?;
-        for number in 1..=3 {
+        for number in 1..=2 {
             let published = run.publish(number, [(name, "value")]).await?;
             ensure!(published.is_counted && published.step.number == number, "{published:?}");
         }

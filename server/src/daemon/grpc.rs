@@ -52,8 +52,9 @@ const MIRROR_FRAME_BYTES: u32 = 16 << 10;
 const STREAMS: u32 = 16 << 10;
 
 /// Services of the client address that reflection lists.
-const LISTED_SERVICES: [&str; 5] = [
+const LISTED_SERVICES: [&str; 6] = [
     v1::rounds_server::SERVICE_NAME,
+    v1::runs_server::SERVICE_NAME,
     v1::retrieval_server::SERVICE_NAME,
     v1::mirroring_server::SERVICE_NAME,
     v1::cluster_server::SERVICE_NAME,

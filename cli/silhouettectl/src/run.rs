@@ -56,9 +56,9 @@ Examples:
   silhouettectl run list
   silhouettectl run list -o json | jq '.[] | select(.state == \"Stalled\").name'",
     after_help = "\
-STEP is the newest sealed step, and WORKERS counts those that have joined and are
-neither absent nor gone. Nodes do not notice that a worker was killed, so look at
-SINCE, the time of the last change. The states are:
+STEP is the newest sealed step, and WORKERS counts those that have joined and
+are neither absent nor gone. Nodes do not notice that a worker was killed, so
+look at SINCE, the time of the last change. The states are:
   Joining    too few workers have joined
   Running    workers compute or publish
   Stalled    a step needs a worker that has failed or finished, or has been

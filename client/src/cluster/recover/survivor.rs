@@ -1,11 +1,17 @@
 //! Chooses the member to recover from, and refuses while the old cluster could still take writes.
 
+use std::time::Duration;
+
 use silhouette_proto::{
     RECOVERED_CLUSTER_PREFIX,
     v1::{Check, CheckReason},
 };
 
 use crate::{Address, Cluster, Configuration, Error, Member, MemberState, NodeStatus, Reason, Round};
+
+/// A node that has just started may miss a call, or its name may not resolve yet. It must not be taken for a lost one.
+const TRIES: usize = 4;
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// An endpoint that has answered.
 #[derive(Debug)]
@@ -20,6 +26,16 @@ pub(super) struct Node {
 impl Node {
     /// Asks for the diagnostics, since a member that has stopped shows its log and its members nowhere else.
     pub(super) async fn ask(cluster: &Cluster, endpoint: Address) -> Result<Self, Error> {
+        for _ in 1..TRIES {
+            match Self::ask_once(cluster, endpoint.clone()).await {
+                Err(error) if error.is_retryable() => tokio::time::sleep(PAUSE).await,
+                outcome => return outcome,
+            }
+        }
+        Self::ask_once(cluster, endpoint).await
+    }
+
+    async fn ask_once(cluster: &Cluster, endpoint: Address) -> Result<Self, Error> {
         let diagnostics = cluster.diagnostics(&endpoint).await?;
         let Some(status) = diagnostics.status else {
             let problem = format!("{endpoint} is still opening its data directory; repeat the command in a moment");

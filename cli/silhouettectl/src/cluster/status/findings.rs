@@ -199,6 +199,13 @@ impl<'a> Evidence<'a> {
         self.quorum().is_none_or(Quorum::holds)
     }
 
+    /// Whether a majority of the voters answers this client. A leader needs a moment to notice that its followers have died.
+    fn majority_answers(self) -> bool {
+        let answering =
+            self.members().filter(|member| member.state == "voter" && self.answer_of(member.member_id).is_some());
+        self.quorum().is_none_or(|quorum| answering.count() >= quorum.needed)
+    }
+
     /// Whether the voters that take part, and have not stopped, are enough to elect a leader, as far as is known.
     fn has_working_majority(self) -> bool {
         let has_stopped = |(_, answer): &(&Node, &Answer)| answer.role == "voter" && answer.cannot_write();

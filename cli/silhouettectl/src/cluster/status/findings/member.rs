@@ -106,6 +106,9 @@ fn does_not_answer(evidence: &Evidence<'_>, member: &MemberDocument, why: Option
     let (id, votes) = (member.member_id, member.state == "voter");
     let (advice, command) = if !evidence.has_quorum() {
         ("start it again, with the disk it had".to_owned(), "silhouettectl cluster members".to_owned())
+    } else if !evidence.majority_answers() {
+        let advice = "start it again, or make it reachable if it is running; most voters do not answer, so check again";
+        (advice.to_owned(), "silhouettectl cluster status".to_owned())
     } else if votes {
         let (repair, command) = repair(evidence, member);
         (format!("start it again, or make it reachable if it is running; only if its disk is lost, {repair}"), command)
@@ -132,7 +135,7 @@ fn does_not_answer(evidence: &Evidence<'_>, member: &MemberDocument, why: Option
         },
         advice,
         command,
-        needs_leader: evidence.has_quorum() && (votes || evidence.is_formed()),
+        needs_leader: evidence.majority_answers() && (votes || evidence.is_formed()),
     }
 }
 

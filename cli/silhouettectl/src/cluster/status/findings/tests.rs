@@ -194,6 +194,15 @@ fn a_lost_majority_is_reported_first_and_the_missing_leader_is_not() {
 }
 
 #[test]
+fn no_replacement_is_advised_before_the_leader_has_noticed_that_both_others_have_died() {
+    for leader in [node(1), with(1, |answer| answer.replication[0].active = false)] {
+        let commands: Vec<_> =
+            findings_of(&[leader, silent(2), silent(3)]).into_iter().map(|found| found.command).collect();
+        assert_eq!(commands, ["silhouettectl cluster status"; 2]);
+    }
+}
+
+#[test]
 fn a_majority_without_a_leader_is_reported_once() {
     let finding = only(findings_of(&[leaderless(1), leaderless(2), leaderless(3)]));
     assert_eq!(finding.seen, "3 of 3 voters answer, but none knows a leader");

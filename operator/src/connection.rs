@@ -1,8 +1,7 @@
 //! The connection to the API server. It counts calls, limits their number and adds a timeout.
 //!
-//! A call ends when its response has been read completely. Limit and timeout apply to a watch only until it has begun:
-//! the API server ends it after 290 s, as the library requests, and the library starts another one after 295 s of
-//! silence.
+//! A call ends when its response has been read completely. Limit and timeout apply to a watch only until it has begun.
+//! The API server ends each watch after the time that the request names. One that lasts longer has lost its connection, and fails.
 
 use std::{
     error::Error,
@@ -14,11 +13,12 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use http::{Method, Request, Response};
+use http::{Method, Request, Response, Uri};
 use http_body::{Frame, SizeHint};
 use kube::{
     Client, Config,
     client::{Body, ClientBuilder},
+    runtime::watcher,
 };
 use tokio::{
     select,
@@ -28,6 +28,17 @@ use tokio::{
 use tower::{Layer, Service};
 
 use crate::telemetry::Metrics;
+
+/// How long a watch lasts before it is renewed, so that a silent one is noticed within a minute.
+const WATCH_SECONDS: u32 = 50;
+
+/// How late the end of a watch may be. After five seconds, the library would renew it without a word.
+const WATCH_MARGIN: Duration = Duration::from_secs(4);
+
+/// The configuration from which all watches start.
+pub(crate) fn watch_config() -> watcher::Config {
+    watcher::Config::default().timeout(WATCH_SECONDS)
+}
 
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
@@ -42,9 +53,15 @@ pub fn connect(mut config: Config, bounds: Bounds, metrics: Arc<Metrics>) -> kub
     // The next pass handles temporary failures. The library would retry an eviction that the budget refuses fifteen
     // times.
     config.default_retry = false;
+    config.proxy_url = config.proxy_url.map(with_scheme);
     let layer =
         CallLayer { permits: Arc::new(Semaphore::new(bounds.in_flight)), time_limit: bounds.time_limit, metrics };
     Ok(ClientBuilder::try_from(config)?.with_layer(&layer).build())
+}
+
+/// As for kubectl, a proxy without a scheme speaks HTTP.
+fn with_scheme(proxy: Uri) -> Uri {
+    if proxy.scheme().is_some() { proxy } else { format!("http://{proxy}").parse().unwrap_or(proxy) }
 }
 
 /// The layer that counts and limits calls.
@@ -88,6 +105,7 @@ where
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let verb = verb(request.method(), request.uri().query());
         let resource = resource(request.uri().path());
+        let watch_time = watch_time(request.uri().query());
         let response = self.inner.call(request);
         let CallLayer { permits, time_limit, metrics } = self.layer.clone();
         Box::pin(async move {
@@ -103,7 +121,9 @@ where
             };
             metrics.record_api_call(verb, &resource, status, sent.elapsed());
             match response {
-                Some(Ok(response)) if verb == WATCH => Ok(response.map(ResponseBody::unbounded)),
+                Some(Ok(response)) if verb == WATCH => {
+                    Ok(response.map(|body| ResponseBody::of_watch(body, watch_time)))
+                }
                 Some(Ok(response)) => {
                     Ok(response.map(|body| ResponseBody::bounded(body, deadline, time_limit, permit)))
                 }
@@ -135,6 +155,12 @@ fn verb(method: &Method, query: Option<&str>) -> &'static str {
         Method::DELETE => "delete",
         _ => "other",
     }
+}
+
+/// The time after which the API server is to end a watch.
+fn watch_time(query: Option<&str>) -> Option<Duration> {
+    let seconds = query?.split('&').find_map(|part| part.strip_prefix("timeoutSeconds="))?;
+    seconds.parse().ok().map(Duration::from_secs)
 }
 
 /// The resource in a path with its subresource, such as `pods/eviction`. Object names are left out, because each would
@@ -171,19 +197,20 @@ struct BodyLimits {
     /// The timeout, counted from when the request was sent.
     deadline: Pin<Box<Sleep>>,
     time_limit: Duration,
-    /// The request counts as in flight until this permit is dropped.
-    _permit: OwnedSemaphorePermit,
+    /// The request counts as in flight until this permit is dropped. A watch has none.
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl<B> ResponseBody<B> {
-    /// A body without a timeout.
-    fn unbounded(body: B) -> Self {
-        Self { body: Box::pin(body), limits: None }
+    /// The body of a watch that the API server is to end after this time.
+    fn of_watch(body: B, time: Option<Duration>) -> Self {
+        let limits = |time_limit| BodyLimits { deadline: Box::pin(sleep(time_limit)), time_limit, permit: None };
+        Self { body: Box::pin(body), limits: time.map(|time| limits(time + WATCH_MARGIN)) }
     }
 
     /// A body that must end before `deadline`, which elapses `time_limit` after the request.
     fn bounded(body: B, deadline: Pin<Box<Sleep>>, time_limit: Duration, permit: OwnedSemaphorePermit) -> Self {
-        Self { body: Box::pin(body), limits: Some(BodyLimits { deadline, time_limit, _permit: permit }) }
+        Self { body: Box::pin(body), limits: Some(BodyLimits { deadline, time_limit, permit: Some(permit) }) }
     }
 }
 
@@ -202,9 +229,10 @@ where
         if let Poll::Ready(frame) = self.body.as_mut().poll_frame(cx) {
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
-        let Some(BodyLimits { deadline, time_limit, .. }) = &mut self.limits else { return Poll::Pending };
+        let Some(BodyLimits { deadline, time_limit, permit }) = &mut self.limits else { return Poll::Pending };
         deadline.as_mut().poll(cx).map(|()| {
-            let message = format!("the answer did not end within {:.1} s", time_limit.as_secs_f64());
+            let what = if permit.is_some() { "the answer" } else { "the watch has gone silent: it" };
+            let message = format!("{what} did not end within {:.1} s", time_limit.as_secs_f64());
             Some(Err(message.into()))
         })
     }
@@ -220,7 +248,7 @@ where
 
 #[cfg(test)]
 mod tests {
-    use std::{net::SocketAddr, sync::Arc};
+    use std::{net::SocketAddr, pin::pin, sync::Arc};
 
     use futures::{StreamExt as _, TryStreamExt as _};
     use k8s_openapi::api::core::v1::Pod;
@@ -306,6 +334,38 @@ mod tests {
         );
         let error = listed.expect("it times out").expect_err("it did not end").to_string();
         assert!(error.contains("did not end within 0.3 s"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_watch_that_outlasts_its_time_fails_and_is_renewed() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a listener");
+        let pods: Api<Pod> = Api::namespaced(client(listener.local_addr().expect("an address"), 1), "n");
+        let mut events = watcher::watcher(pods, watch_config().timeout(1).streaming_lists()).boxed();
+        let failure = async {
+            let failures = events.by_ref().filter_map(async |event| event.err());
+            pin!(failures).next().await.expect("a watcher does not end").to_string()
+        };
+        let (failure, _silent) = tokio::join!(failure, begin_response(&listener, ""));
+        assert!(failure.contains("the watch has gone silent"), "{failure}");
+        select! {
+            _ = events.count() => unreachable!("a watcher does not end"),
+            _renewed = begin_response(&listener, "") => {}
+        }
+    }
+
+    #[tokio::test]
+    async fn a_proxy_may_be_given_without_a_scheme() {
+        let proxy = TcpListener::bind("127.0.0.1:0").await.expect("a listener");
+        let mut config = Config::new(Uri::from_static("http://kubernetes.example:6443"));
+        config.proxy_url = Some(proxy.local_addr().expect("an address").to_string().parse().expect("a URI"));
+        let bounds = Bounds { in_flight: 1, time_limit: Duration::from_mins(1) };
+        let client = connect(config, bounds, Arc::new(Metrics::default())).expect("a client");
+        let received = async {
+            let mut request = [0; 31];
+            proxy.accept().await.expect("a connection").0.read_exact(&mut request).await.expect("a request");
+            request
+        };
+        assert_eq!(&tokio::join!(received, client.apiserver_version()).0, b"CONNECT kubernetes.example:6443");
     }
 
     #[tokio::test]

@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
 use tokio::{sync::broadcast, time::timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::{labels, nodes::PodAddress, warnings::WarningCache};
+use crate::{connection::watch_config, labels, nodes::PodAddress, warnings::WarningCache};
 
 /// Capacity of the channel for changes. A receiver that misses some is covered by the periodic passes.
 const CHANGES_CAPACITY: usize = 1024;
@@ -195,7 +195,7 @@ impl<K: Cacheable> Cache<K> {
             Some(namespace) => Api::namespaced(client.clone(), namespace),
             None => Api::all(client.clone()),
         };
-        let of_clusters = watcher::Config::default().labels(labels::CLUSTER);
+        let of_clusters = watch_config().labels(labels::CLUSTER);
         Self::watch(
             objects,
             of_clusters,
@@ -211,7 +211,7 @@ impl<K: Cacheable> Cache<K> {
 
     /// Watches all objects, and applies `strip` to each.
     pub(super) fn start_all(client: &Client, strip: fn(&mut K)) -> Self {
-        Self::watch(Api::all(client.clone()), watcher::Config::default(), None, strip, |_| {})
+        Self::watch(Api::all(client.clone()), watch_config(), None, strip, |_| {})
     }
 
     fn watch(

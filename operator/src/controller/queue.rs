@@ -15,7 +15,7 @@ use kube::{
 use tokio::sync::broadcast::{Receiver, error::RecvError};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::{api::SilhouetteCluster, context::ClusterChange};
+use crate::{api::SilhouetteCluster, connection::watch_config, context::ClusterChange};
 
 /// A cluster by name.
 pub(super) type ClusterRef = ObjectRef<SilhouetteCluster>;
@@ -40,7 +40,7 @@ impl ResourceWatch {
         let known = store.clone();
         // The operator writes the status after a pass; that must not start another pass.
         let spec_or_annotations = predicates::generation.combine(predicates::annotations);
-        let config = watcher::Config { label_selector: selector.map(str::to_owned), ..watcher::Config::default() };
+        let config = watcher::Config { label_selector: selector.map(str::to_owned), ..watch_config() };
         let changed = watcher(resources, config)
             .default_backoff()
             .filter_map(move |event| future::ready(event.map(|event| parsed(event, &known)).transpose()))

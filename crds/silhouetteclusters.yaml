@@ -23,6 +23,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - description: Why the cluster is Ready, or why not.
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
     - description: Desired number of voters.
       jsonPath: .spec.replicas
       name: Replicas
@@ -30,6 +34,10 @@ spec:
     - description: Voters that see the leader, out of all voters.
       jsonPath: .status.quorum
       name: Quorum
+      type: string
+    - description: The share of each volume that rounds take.
+      jsonPath: .status.full
+      name: Full
       type: string
     - description: Pod of the leader.
       jsonPath: .status.leader
@@ -1653,6 +1661,9 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              full:
+                description: The share of `spec.storage.size` that rounds take, such as `12%`.
+                type: string
               leader:
                 description: The leader's pod.
                 type: string
@@ -1796,8 +1807,11 @@ spec:
               mirrors:
                 description: Ready mirrors, out of those that are wanted, such as `2/3`.
                 type: string
+              neededMemory:
+                description: The memory that each node needs for the rounds, as last observed. The operator applies no spec that offers less.
+                type: string
               next:
-                description: The next step and the object that it changes, such as `evict/demo-1`.
+                description: The next step and the object that it changes, such as `evict/demo-1`; absent while all steps are blocked.
                 type: string
               observedGeneration:
                 description: The generation of the spec that this status describes; -1 means none yet.
@@ -1862,6 +1876,10 @@ spec:
                   Size that the largest volume has reached; absent while no claim has a volume. `spec.storage.size` cannot be
                   reduced below it.
                 maxLength: 24
+                type: string
+              waitingSince:
+                description: Since when the operator has been waiting without taking a step. After ten minutes, the cluster is `Stalled`.
+                format: date-time
                 type: string
             type: object
         required:

@@ -67,6 +67,12 @@ pub use tls::{
         json_path = r#".status.conditions[?(@.type=="Ready")].status"#
     ),
     printcolumn(
+        name = "Reason",
+        type_ = "string",
+        description = "Why the cluster is Ready, or why not.",
+        json_path = r#".status.conditions[?(@.type=="Ready")].reason"#
+    ),
+    printcolumn(
         name = "Replicas",
         type_ = "integer",
         description = "Desired number of voters.",
@@ -77,6 +83,12 @@ pub use tls::{
         type_ = "string",
         description = "Voters that see the leader, out of all voters.",
         json_path = ".status.quorum"
+    ),
+    printcolumn(
+        name = "Full",
+        type_ = "string",
+        description = "The share of each volume that rounds take.",
+        json_path = ".status.full"
     ),
     printcolumn(
         name = "Leader",

@@ -178,6 +178,7 @@ impl Controller {
         self.backoffs.forget(&cluster);
         self.refusals.forget(&cluster);
         self.lockouts.forget(&cluster);
+        self.events.forget(namespace, name);
         self.mirrors.forget(&cluster);
         self.lists.forget(&cluster);
         self.condition_counts.forget(&cluster, &self.metrics);

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 
 use kube::ResourceExt as _;
+use serde_json::Value;
+use silhouette_proto::default_budget_bytes;
 
 use crate::{
-    api::{InvalidAnnotation, Plaintext, RoundLimits, SilhouetteCluster, TlsMode},
+    api::{ByteQuantity, InvalidAnnotation, Plaintext, RoundLimits, SilhouetteCluster, TlsMode},
     ids::{ClusterId, InstanceId, MemberId, Ordinal, Uid},
     labels::{PAUSE, REPLACE_MEMBER, START_AGAIN_WITHOUT, ZONE},
+    resources::SERVER_CONTAINER,
 };
 
 /// Maximum number of voters, as in the validation rule of `spec.replicas`.
@@ -25,6 +28,8 @@ pub struct Desired {
     pub replicas: u32,
     /// The size of each volume, in bytes.
     pub volume_bytes: u64,
+    /// The memory that each node is to offer for rounds, in bytes.
+    pub memory_bytes: u64,
     /// The `StorageClass` of the volumes; `None` accepts any.
     pub storage_class: Option<String>,
     /// Whether `scheduling.topology` names zones.
@@ -93,6 +98,7 @@ impl SilhouetteCluster {
             replicas: self.spec.replicas,
             // The API server refuses other quantities. Volumes are never smaller than asked for, so 0 changes nothing.
             volume_bytes: self.spec.storage.size.bytes().unwrap_or_default(),
+            memory_bytes: self.memory_for_rounds().unwrap_or(u64::MAX),
             storage_class: self.spec.storage.storage_class_name.clone(),
             spreads_over_zones: self.spec.scheduling.topology.iter().any(|topology| topology.key == ZONE),
             hibernated: self.spec.hibernated.unwrap_or_default(),
@@ -102,6 +108,20 @@ impl SilhouetteCluster {
             tls: (self.spec.tls.mode != TlsMode::Disabled).then_some(self.spec.tls.plaintext.unwrap_or_default()),
             limits: self.spec.rounds.limits.as_ref().map_or_default(RoundLimits::changeable),
         })
+    }
+
+    /// The budget that a node gets from the spec, in which `podTemplate` has the last word. `None` if it cannot be read.
+    fn memory_for_rounds(&self) -> Option<u64> {
+        let template = self.spec.pod_template.0.get("spec").unwrap_or(&Value::Null);
+        let server = named(&template["containers"], SERVER_CONTAINER);
+        let variable =
+            named(&server["env"], "SILHOUETTE__MEMORY__BUDGET_BYTES")["value"].as_str().map(ByteQuantity::from);
+        let limit = server["resources"]["limits"]["memory"].as_str().map(ByteQuantity::from);
+        let limit = limit.as_ref().unwrap_or(&self.spec.resources.memory).bytes().ok()?;
+        match variable.as_ref().or(self.spec.rounds.max_bytes.as_ref()) {
+            Some(budget) => Some(budget.bytes().ok()?.min(limit)),
+            None => Some(default_budget_bytes(limit)),
+        }
     }
 
     fn paused(&self) -> Result<bool, InvalidAnnotation> {
@@ -134,6 +154,11 @@ impl SilhouetteCluster {
     }
 }
 
+/// The element of a list that has this name, or else null.
+fn named<'a>(list: &'a Value, name: &str) -> &'a Value {
+    list.as_array().into_iter().flatten().find(|element| element["name"] == name).unwrap_or(&Value::Null)
+}
+
 #[cfg(test)]
 mod tests {
     use kube::api::ObjectMeta;
@@ -149,6 +174,7 @@ mod tests {
             uid: "u1".into(),
             replicas: 3,
             volume_bytes: 1 << 30,
+            memory_bytes: default_budget_bytes(2 << 30),
             storage_class: None,
             spreads_over_zones: false,
             hibernated: false,
@@ -189,6 +215,7 @@ mod tests {
             uid: "u1".into(),
             replicas: 5,
             volume_bytes: 1 << 30,
+            memory_bytes: default_budget_bytes(2 << 30),
             storage_class: None,
             spreads_over_zones: false,
             hibernated: false,
@@ -205,6 +232,28 @@ mod tests {
         assert_eq!(desired.start_again_without, Some("c1".into()));
         assert!(annotated(PAUSE, "true").desired().expect("it is paused").paused);
         assert_eq!(annotated("other.example/note", "7").desired().expect("none is ours").replace_member, None);
+    }
+
+    #[test]
+    fn the_memory_for_rounds_follows_the_last_place_that_sets_it() {
+        let mut cluster = annotated("other.example/note", "");
+        let with_server = |cluster: &mut SilhouetteCluster, mut server: Value| {
+            server["name"] = json!(SERVER_CONTAINER);
+            cluster
+                .spec
+                .pod_template
+                .0
+                .insert("spec".to_owned(), json!({ "containers": [{ "name": "sidecar" }, server] }));
+            cluster.memory_for_rounds()
+        };
+        assert_eq!(
+            with_server(&mut cluster, json!({ "resources": { "limits": { "memory": "1G" } } })),
+            Some(700_000_000)
+        );
+        cluster.spec.rounds.max_bytes = Some("500M".into());
+        assert_eq!(with_server(&mut cluster, json!({})), Some(500_000_000));
+        let variables = json!([{ "name": "SILHOUETTE__MEMORY__BUDGET_BYTES", "value": "300000000" }]);
+        assert_eq!(with_server(&mut cluster, json!({ "env": variables })), Some(300_000_000));
     }
 
     #[test]

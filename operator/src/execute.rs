@@ -33,6 +33,7 @@ use crate::{
     nodes::{Node, NodeError},
     observe,
     observe::{ObserveError, SILENT_AFTER},
+    observed::Origin,
     outcome,
     plan::{Action, MemberChange},
     resources,
@@ -59,8 +60,8 @@ pub async fn carry_out(context: &Context, cluster: &SilhouetteCluster, action: &
         Action::ReleaseReplicas { seen, .. } => objects()?.release_replicas(seen).await,
         Action::SetBudget { min_available, seen } => objects()?.set_budget(*min_available, seen.as_ref()).await,
         Action::ReleaseBudget { seen, .. } => objects()?.release_budget(seen).await,
-        Action::AnnotateClaim { ordinal, claim: uid, seen, cluster, member, index } => {
-            claims().annotate(&claim(*ordinal), (uid, seen), (cluster, *member, *index)).await
+        Action::AnnotateClaim { ordinal, claim: uid, seen, cluster, member, index, origin } => {
+            claims().annotate(&claim(*ordinal), (uid, seen), (cluster, *member, *index), *origin).await
         }
         Action::GrowClaim { ordinal, claim: uid, seen, bytes } => {
             claims().grow(&claim(*ordinal), (uid, seen), *bytes).await
@@ -212,11 +213,15 @@ impl<'a> Claims<'a> {
         name: &str,
         version: ClaimVersion<'_>,
         (cluster, member, index): (&ClusterId, MemberId, Option<ConfigurationIndex>),
+        origin: Origin,
     ) -> Result<(), Error> {
+        let (Uid(uid), _) = version;
+        let suffix = if origin == Origin::Started { labels::STARTED_SUFFIX } else { "" };
         let annotations = json!({
             labels::CLUSTER_ID: cluster.0,
             labels::MEMBER_ID: member.to_string(),
             labels::CONFIGURATION_INDEX: index.map(|index| index.to_string()),
+            labels::CLAIM_UID: format!("{uid}{suffix}"),
             labels::RELEASED: null,
         });
         self.write(name, version, &annotations).await

@@ -10,7 +10,7 @@ use crate::{
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Revision, Uid},
     observed::{
         Answer, BudgetSeen, ClaimSeen, ClusterSeen, Container, FilesSeen, Fingerprint, MemberSeen, NodeSeen, NodeTls,
-        Observed, PodSeen, PodTls, Replica, Role, SetSeen, SourceSeen, TlsSeen, Validity, VolumeSeen,
+        Observed, Origin, PodSeen, PodTls, Replica, Role, SetSeen, SourceSeen, TlsSeen, Validity, VolumeSeen,
     },
     plan::{Plan, plan},
     status::{ConditionKind, Conditions},
@@ -39,6 +39,7 @@ impl Demo {
             uid: "cr".into(),
             replicas,
             volume_bytes: VOLUME_BYTES,
+            memory_bytes: 1 << 30,
             storage_class: None,
             spreads_over_zones: false,
             hibernated: false,
@@ -160,8 +161,12 @@ impl Demo {
         let cluster = Self::id();
         let replica = self.replica(ordinal);
         replica.pod = Some(PodSeen { ready: role == Role::Voter, ..pod(ordinal) });
-        replica.claim =
-            Some(ClaimSeen { cluster: Some(cluster.clone()), member: Some(MemberId(id)), ..claim(ordinal) });
+        replica.claim = Some(ClaimSeen {
+            cluster: Some(cluster.clone()),
+            member: Some(MemberId(id)),
+            origin: Origin::Seen,
+            ..claim(ordinal)
+        });
         replica.answer = Answer::Member { cluster, member: MemberId(id), instance, sees_leader: true };
     }
 
@@ -317,6 +322,7 @@ fn claim(ordinal: u32) -> ClaimSeen {
         cluster: None,
         member: None,
         index: None,
+        origin: Origin::Unknown,
         released: false,
         terminating: false,
         volume: VolumeSeen { requested: Some(VOLUME_BYTES), capacity: Some(VOLUME_BYTES), ..VolumeSeen::default() },

@@ -98,6 +98,10 @@ pub const MEMBER_ID: &str = "silhouette.dev/member-id";
 /// On a claim: the index of a configuration that had its member. A leader that is no further has not removed that member.
 pub const CONFIGURATION_INDEX: &str = "silhouette.dev/configuration-index";
 
+/// On a claim: its own uid when a node was last seen on it. A claim with another uid was restored from a backup.
+pub const CLAIM_UID: &str = "silhouette.dev/claim-uid";
+/// Follows that uid while the claim is one of a restored majority that is still starting.
+pub const STARTED_SUFFIX: &str = "/started";
 /// On a claim: the size that the operator last asked for. It lowers only its own requests.
 pub const REQUESTED_SIZE: &str = "silhouette.dev/requested-size";
 

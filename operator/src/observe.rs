@@ -33,7 +33,7 @@ pub use replicas::MAX_REPLICAS;
 pub(crate) use replicas::ordinal_of_pod;
 
 use crate::{
-    api::SilhouetteCluster,
+    api::{ByteQuantity, SilhouetteCluster},
     context::{Caches, Context, WatchError},
     ids::{ClusterId, MemberId, Ordinal, Uid},
     nodes::{Node, NodeError, NodeReport, PodAddress},
@@ -68,7 +68,14 @@ pub async fn observe_cluster(
         obstacles(&context.client, warnings, subject, &objects)
     );
     let observed = observe(subject, &objects, &reports, drift, Timestamp::now())?;
-    Ok(Observed { obstacles, lockouts, tls: encryption::with_pods(tls, subject, &objects, &reports), ..observed })
+    let recorded_need = cluster.status.as_ref().and_then(|status| status.needed_memory.as_deref());
+    Ok(Observed {
+        obstacles,
+        lockouts,
+        needed_memory: observed.needed_memory.or_else(|| ByteQuantity::from(recorded_need?).bytes().ok()),
+        tls: encryption::with_pods(tls, subject, &objects, &reports),
+        ..observed
+    })
 }
 
 /// The cluster to observe.
@@ -132,10 +139,17 @@ fn observe(
         obstacles: BTreeMap::new(),
         lockouts: BTreeMap::new(),
         cluster: None,
+        needed_memory: None,
+        stored_bytes: None,
         tls: TlsSeen::default(),
         rolling_elsewhere: None,
     };
     observed.cluster = members::cluster_seen(subject, &observed, reports)?;
+    if let Some((cluster, report)) = observed.led().and_then(|led| Some((led, reports.get(&led.leader()?.ordinal)?))) {
+        let limit = objects.pods.iter().filter_map(|pod| replicas::memory_limit(pod)).max();
+        observed.needed_memory = members::needed_memory(cluster, report, limit);
+        observed.stored_bytes = Some(report.status.stored_bytes);
+    }
     Ok(observed)
 }
 

@@ -32,6 +32,10 @@ pub struct Observed {
     pub lockouts: BTreeMap<Ordinal, String>,
     /// The cluster as its leader sees it, or else as the node with the newest configuration sees it.
     pub cluster: Option<ClusterSeen>,
+    /// The memory that a node needs for the present rounds, in bytes. Without a leader, it is `status.neededMemory`.
+    pub needed_memory: Option<u64>,
+    /// The disk space that rounds take on each node, if a leader answers.
+    pub stored_bytes: Option<u64>,
     pub tls: TlsSeen,
     /// Another cluster that is rolling because of an upgrade of the operator.
     pub rolling_elsewhere: Option<String>,
@@ -275,12 +279,25 @@ pub struct ClaimSeen {
     pub member: Option<MemberId>,
     /// `silhouette.dev/configuration-index`: a configuration that had this member.
     pub index: Option<ConfigurationIndex>,
+    pub origin: Origin,
     /// `silhouette.dev/released`: the claim was found to be unused, and will be deleted if another observation confirms
     /// it.
     pub released: bool,
     /// Whether it is being deleted.
     pub terminating: bool,
     pub volume: VolumeSeen,
+}
+
+/// What is known of where a claim's data comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// The operator has seen a member run on this very claim.
+    Seen,
+    /// It was made from a snapshot, another claim or a backup, and its member has not been seen with a leader since.
+    Restored,
+    /// It was restored too, and its member was seen while other restored claims were still a majority. So it has nothing newer than they.
+    Started,
+    Unknown,
 }
 
 /// The volume of a claim, in bytes where Kubernetes reports them.

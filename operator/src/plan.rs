@@ -83,6 +83,8 @@ pub enum BlockerCode {
     DataLost,
     /// An annotation names a member, but not its cluster.
     InvalidAnnotation,
+    /// Restored volumes could outvote one that was not restored.
+    RestoredVolumes,
     /// A volume may hold writes that the leader does not have.
     NewerVolume,
     /// A node has not answered.
@@ -96,7 +98,7 @@ pub enum BlockerCode {
     MemberActive,
     /// Too few voters are Ready.
     VotersNotReady,
-    /// Updated pods have less memory, which may be too little for the rounds.
+    /// The spec gives the nodes less memory than the rounds need.
     TooLittleMemory,
     /// The change would result in an even number of voters, or in too few healthy ones.
     UnsafeChange,
@@ -130,6 +132,7 @@ impl BlockerCode {
             Self::ClusterIdConflict => "ClusterIdConflict",
             Self::DataLost => "DataLost",
             Self::InvalidAnnotation => "InvalidAnnotation",
+            Self::RestoredVolumes => "RestoredVolumes",
             Self::NewerVolume => "NewerVolume",
             Self::NodeSilent => "NodeSilent",
             Self::NoLeader => "NoLeader",

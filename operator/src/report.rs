@@ -3,23 +3,19 @@
 //! The operator writes nothing while nothing changes. It writes a status only if it differs from the current one, and
 //! an event only for a step, a changed condition, news about a list, or advice on a new spec.
 
-use std::{
-    collections::HashMap,
-    time::{Duration, Instant},
-};
+mod events;
 
+pub use events::Events;
 use k8s_openapi::{api::core::v1::ObjectReference, apimachinery::pkg::apis::meta::v1::Condition};
 use kube::{
     Api, Client, Resource as _, ResourceExt as _,
     api::{Patch, PatchParams},
-    runtime::events::{Event, EventType, Recorder, Reporter},
+    runtime::events::EventType,
 };
-use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::{
     api::{ListStatus, SilhouetteCluster, SilhouetteClusterStatus},
-    ids::Uid,
     plan::{Action, Step, TlsChange},
     resources::FIELD_MANAGER,
     status::{
@@ -62,71 +58,6 @@ pub async fn write_status(
         }
         Err(source) => Err(Error::Status { cluster: name, source }),
     }
-}
-
-/// Time during which an identical event is not repeated: long enough for failures that recur every few seconds, and far
-/// below the hour for which the API server keeps events.
-const REPEAT_AFTER: Duration = Duration::from_mins(10);
-/// Maximum length of a note that the API server accepts, in bytes.
-const MAX_NOTE_BYTES: usize = 1024;
-
-/// Publishes events.
-pub struct Events {
-    client: Client,
-    reporter: Reporter,
-    recent: Mutex<HashMap<EventKey, Instant>>,
-}
-
-/// An event that was published: cluster, reason and message.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct EventKey {
-    cluster: Uid,
-    reason: Reason,
-    note: String,
-}
-
-impl Events {
-    /// A publisher for this operator; `instance` is its pod.
-    pub fn new(client: Client, instance: Option<String>) -> Self {
-        let reporter = Reporter { controller: crate::resources::FIELD_MANAGER.to_owned(), instance };
-        Self { client, reporter, recent: Mutex::default() }
-    }
-
-    /// Publishes an event about a cluster, unless an identical one was published recently.
-    pub async fn publish(&self, cluster: &SilhouetteCluster, event: &ClusterEvent) -> Result<(), Error> {
-        let uid = cluster.metadata.uid.clone().unwrap_or_default();
-        let key = EventKey { cluster: Uid(uid), reason: event.reason, note: event.note.clone() };
-        if !self.remember(key, Instant::now()) {
-            return Ok(());
-        }
-        let published = Event {
-            type_: event.reason.severity(),
-            reason: event.reason.as_str().to_owned(),
-            note: Some(shortened(&event.note)),
-            action: event.action.to_owned(),
-            secondary: event.pod.clone(),
-        };
-        // Each event needs a new recorder: a shared one aggregates events with the same reason under the first one's
-        // note.
-        let recorder = Recorder::new(self.client.clone(), self.reporter.clone());
-        recorder.publish(&published, &cluster.object_ref(&())).await.map_err(Error::Event)
-    }
-
-    /// Whether to publish an event at `now`. If so, records it as published.
-    fn remember(&self, key: EventKey, now: Instant) -> bool {
-        let mut remembered = self.recent.lock();
-        remembered.retain(|_, at| now.duration_since(*at) < REPEAT_AFTER);
-        let is_new = !remembered.contains_key(&key);
-        if is_new {
-            remembered.insert(key, now);
-        }
-        is_new
-    }
-}
-
-/// Truncates a note to the length that the API server accepts.
-fn shortened(note: &str) -> String {
-    note[..note.floor_char_boundary(MAX_NOTE_BYTES)].to_owned()
 }
 
 /// The action of events about observations.
@@ -281,9 +212,9 @@ reasons! {
     AccessChanged, Normal;
     /// The cluster matches its spec.
     Ready, Normal;
-    /// The operator cannot continue without manual action.
+    /// The operator cannot continue without manual action, or the cause of that has changed.
     Stalled, Warning;
-    /// The operator continues after manual action.
+    /// The cluster is no longer stalled.
     Resumed, Normal;
     /// A majority of voters sees the leader.
     QuorumReached, Normal;
@@ -361,6 +292,7 @@ fn reason_for_change(before: Option<&Condition>, after: &Condition) -> Option<Re
     match (kind, was, after.status.as_str()) {
         // The cause has changed.
         (ConditionKind::Degraded, Some("True"), "True") if !is_same_reason => Some(Reason::Degraded),
+        (ConditionKind::Stalled, Some("True"), "True") if !is_same_reason => Some(Reason::Stalled),
         (_, Some(was), is) if was == is => None,
         (ConditionKind::Ready, _, "True") => Some(Reason::Ready),
         (ConditionKind::Stalled, _, "True") => Some(Reason::Stalled),

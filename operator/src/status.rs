@@ -6,6 +6,7 @@ pub(crate) mod lists;
 pub(crate) mod of_resource;
 mod stalled;
 mod tls;
+pub(crate) mod waiting;
 
 use degraded::degraded;
 use stalled::stalled;
@@ -61,6 +62,9 @@ pub struct Conditions(pub [Condition; 7]);
 /// The reason of `Reconciling`, and later of `Stalled`, while a node does not let the operator in.
 pub(crate) const OPERATOR_REFUSED: &str = "OperatorRefused";
 
+/// The message of `Stalled` while the cluster is reconciling. Whether it will need manual action is not known yet.
+const STILL_WORKING: &str = "the operator is still working or waiting";
+
 /// A condition's machine-readable reason and human-readable message.
 type Explanation = (&'static str, String);
 
@@ -107,6 +111,7 @@ impl Conditions {
         let situation = Situation { desired, observed, identity: plan.identity.clone() };
         let stalled = stalled(&situation, plan);
         let reconciling = if stalled.is_some() { None } else { reconciling(&situation, plan) };
+        let not_stalled = if reconciling.is_some() { STILL_WORKING } else { "no manual action needed" };
         let ready = match stalled.as_ref().or(reconciling.as_ref()) {
             Some(explanation) => (Truth::False, explanation.clone()),
             None => (Truth::True, ready_explanation(&situation)),
@@ -114,7 +119,7 @@ impl Conditions {
         Self([
             condition(ConditionKind::Ready, ready),
             condition(ConditionKind::Reconciling, is_true_if(reconciling, "NothingToDo", "nothing is left to do")),
-            condition(ConditionKind::Stalled, is_true_if(stalled, "NotStalled", "no manual action needed")),
+            condition(ConditionKind::Stalled, is_true_if(stalled, "NotStalled", not_stalled)),
             condition(ConditionKind::Quorate, quorate(&situation)),
             condition(ConditionKind::DataReady, data_ready(&situation)),
             condition(ConditionKind::Degraded, tls::with_certificate(&situation, degraded(&situation))),
@@ -147,7 +152,7 @@ impl Conditions {
     /// Says why the next step was refused, although a later attempt may succeed.
     #[must_use]
     pub fn reconciling_by(self, reason: &'static str, message: String) -> Self {
-        let other_explanation = ("NotStalled", "no manual action needed".to_owned());
+        let other_explanation = ("NotStalled", STILL_WORKING.to_owned());
         self.unready((reason, message), ConditionKind::Reconciling, (ConditionKind::Stalled, other_explanation))
     }
 

@@ -68,7 +68,7 @@ pub(crate) async fn read(
     let EventSubject { kind, name, uid } = about;
     let selected = format!("type=Warning,regarding.kind={kind},regarding.name={name},regarding.uid={uid}");
     let warnings = match events.list(&ListParams::default().fields(&selected)).await {
-        Ok(listed) => latest_first(listed.items),
+        Ok(listed) => latest_first(listed.items).into_iter().filter_map(|event| event.note).collect(),
         Err(error) => {
             tracing::debug!("cannot read the events of {kind} {name}: {error}");
             Vec::new()
@@ -80,14 +80,14 @@ pub(crate) async fn read(
     warnings
 }
 
-fn latest_first(mut events: Vec<Event>) -> Vec<String> {
+pub(crate) fn latest_first(mut events: Vec<Event>) -> Vec<Event> {
     events.sort_by_key(|event| {
         let series = event.series.as_ref().map(|series| series.last_observed_time.0);
         let last = event.deprecated_last_timestamp.as_ref().map(|time| time.0);
         let first = event.event_time.as_ref().map(|time| time.0);
         std::cmp::Reverse(series.max(last).max(first))
     });
-    events.into_iter().filter_map(|event| event.note).collect()
+    events
 }
 
 #[cfg(test)]

@@ -60,6 +60,11 @@ pub const SMALL_TABLE_BYTES: u64 = 256 << 10;
 /// The greatest size of the encoding in a [`v1::SmallTable`].
 pub const MAX_ATTACHED_BYTES: u64 = 1 << 20;
 
+/// What a server with this much memory offers to rounds by default. The rest is for the database, connections and the process itself.
+pub const fn default_budget_bytes(memory_bytes: u64) -> u64 {
+    memory_bytes / 100 * 70
+}
+
 /// The most bytes of each worker's note in the step of a run with this many workers. Nodes keep the notes in memory.
 pub fn max_note_bytes(workers: usize) -> usize {
     ((2 << 20) / workers.max(1)).min(u16::MAX.into())

@@ -81,10 +81,6 @@ pub struct Settings {
     pub origins: Origins,
 }
 
-/// Default share of the available memory that is offered to rounds, in percent. The rest is for the database,
-/// connections and the process itself.
-const MEMORY_SHARE_PERCENT: u64 = 70;
-
 impl Settings {
     /// Reads the command line, the file that it names and the environment, and checks the result. All errors are
     /// reported at once.
@@ -143,7 +139,7 @@ fn default_name(client: SocketAddr) -> String {
 
 /// A share of the cgroup's memory limit, or of the machine's memory.
 fn default_budget() -> u64 {
-    Allowance::read().memory_bytes / 100 * MEMORY_SHARE_PERCENT
+    silhouette_proto::default_budget_bytes(Allowance::read().memory_bytes)
 }
 
 #[cfg(test)]

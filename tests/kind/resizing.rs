@@ -56,7 +56,7 @@ async fn a_cluster_grows_and_shrinks_while_its_rounds_are_answered() -> Result<(
 
 #[tokio::test]
 #[ignore = "minutes: make soak-kubernetes"]
-async fn less_memory_than_an_open_round_needs_reaches_only_one_pod() -> Result<()> {
+async fn less_memory_than_an_open_round_needs_reaches_no_pod_even_in_a_drain() -> Result<()> {
     let sandbox = Sandbox::new().await?;
     let set_memory = async |memory: &str| {
         sandbox.apply_with_tls(&["--set", &format!("resources.memory={memory},rounds.limits.maxPairs=1000000")]).await
@@ -68,11 +68,12 @@ async fn less_memory_than_an_open_round_needs_reaches_only_one_pod() -> Result<(
     let round = client.start_round("large", &RoundSpec::for_workers(1).max_pairs(1_000_000)).await?;
 
     set_memory("256Mi").await?;
-    sandbox.until_reported("Reconciling", "TooLittleMemory", "raise resources.memory").await?;
+    sandbox.until_reported("Stalled", "TooLittleMemory", "raise resources.memory").await?;
+    sandbox.kubectl(&["delete", "pod", "demo-1"]).await?;
     until_observed_again().await?;
     let limits = "jsonpath={.items[*].spec.containers[0].resources.limits.memory}";
     let limits = sandbox.kubectl(&["get", "pods", "-o", limits]).await?;
-    ensure!(limits.matches("256Mi").count() == 1, "the pods have {limits}");
+    ensure!(limits == "1Gi 1Gi 1Gi", "the pods have {limits}");
 
     set_memory("1Gi").await?;
     sandbox.settled(3).await.context("with the earlier memory")?;

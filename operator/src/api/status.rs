@@ -1,7 +1,7 @@
-//! The status of a `SilhouetteCluster`. It contains neither clocks nor log indexes, so it changes only when something
+//! The status of a `SilhouetteCluster`. It contains neither running clocks nor log indexes, so it changes only when something
 //! happens.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -52,11 +52,21 @@ pub struct SilhouetteClusterStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 24))]
     pub volume_size: Option<String>,
+    /// The share of `spec.storage.size` that rounds take, such as `12%`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub full: Option<String>,
+    /// The memory that each node needs for the rounds, as last observed. The operator applies no spec that offers less.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub needed_memory: Option<String>,
+    /// Since when the operator has been waiting without taking a step. After ten minutes, the cluster is `Stalled`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>", extend("format" = "date-time"))]
+    pub waiting_since: Option<Time>,
     /// `OperatorUpgrade` while the pods have to be replaced because a new operator has changed their template. Such
     /// clusters are updated one after another.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout_cause: Option<RolloutCause>,
-    /// The next step and the object that it changes, such as `evict/demo-1`.
+    /// The next step and the object that it changes, such as `evict/demo-1`; absent while all steps are blocked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
     /// Pending steps, the most urgent first; at most eight.
@@ -87,6 +97,9 @@ impl Default for SilhouetteClusterStatus {
             lists: Vec::new(),
             version: None,
             volume_size: None,
+            full: None,
+            needed_memory: None,
+            waiting_since: None,
             rollout_cause: None,
             next: None,
             plan: Vec::new(),

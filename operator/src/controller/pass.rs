@@ -21,6 +21,7 @@ use crate::{
         ConditionKind, Conditions, OPERATOR_REFUSED,
         lists::{ListState, lists_fresh},
         of_resource::View,
+        waiting,
     },
     telemetry::PassOutcome,
 };
@@ -81,7 +82,9 @@ pub(super) enum NextPass {
 enum StepResult {
     /// The nodes have carried it out.
     DoneByNodes,
-    /// The next observation shows the effect.
+    /// The API server has carried it out, and the next observation shows the effect.
+    Done,
+    /// It was overtaken or postponed.
     ObserveAgain,
     Refused {
         /// The step and the error.
@@ -140,6 +143,9 @@ impl Controller {
         {
             conditions = conditions.stalled_by(OPERATOR_REFUSED, lockout);
         }
+        let has_stepped = matches!(step_result, Some(StepResult::Done | StepResult::DoneByNodes));
+        let waiting_since = waiting::since(cluster, &conditions, &now()).filter(|_| !has_stepped);
+        conditions = conditions.after_waiting(&desired.name, waiting_since.as_ref(), &now());
         let mirrors = self.mirrors.reconcile(&self.context, cluster, &desired, &observed.tls).await;
         let lists = self.lists.reconcile(&self.context, cluster, &desired, &observed).await;
         let problems = [mirrors.problem, lists.problem].into_iter().flatten();
@@ -152,6 +158,7 @@ impl Controller {
         }
         let view = View { observed: &observed, plan: &plan, conditions: &conditions, version: observed.version() };
         let mut status = SilhouetteClusterStatus::of(cluster, &view, &now());
+        status.waiting_since = waiting_since;
         status.rollout_cause = self.rollouts.cause(&full_name(cluster));
         status.mirrors = mirrors.count.map(|(ready, wanted)| format!("{ready}/{wanted}"));
         status.lists = lists.lists;
@@ -160,7 +167,7 @@ impl Controller {
         if let Some(step_result) = step_result {
             let next = match step_result {
                 StepResult::DoneByNodes => NextPass::Soon,
-                StepResult::ObserveAgain => NextPass::MidStep,
+                StepResult::Done | StepResult::ObserveAgain => NextPass::MidStep,
                 StepResult::Refused { .. } => NextPass::Later,
             };
             return Ok(PassResult { outcome: PassOutcome::Stepped, next });
@@ -210,9 +217,7 @@ impl Controller {
                 tracing::info!(outcome = outcome.as_str(), "{step}");
                 self.record_event(cluster, &ClusterEvent::of_step(step, &cluster.namespace().unwrap_or_default()))
                     .await;
-                if step.action.is_for_nodes() {
-                    return Ok(StepResult::DoneByNodes);
-                }
+                return Ok(if step.action.is_for_nodes() { StepResult::DoneByNodes } else { StepResult::Done });
             }
             Err(error) => {
                 tracing::warn!(outcome = outcome.as_str(), "{step}: {error}");
@@ -251,6 +256,9 @@ impl Controller {
         self.metrics.set_lists(&full_name(cluster), if is_hibernated { &[] } else { &lists });
         self.condition_counts.record(&full_name(cluster), &status.conditions, &self.metrics);
         self.metrics.set_hibernated(&full_name(cluster), Some(is_hibernated));
+        for event in self.events.missed(cluster).await {
+            self.record_event(cluster, &event).await;
+        }
         match write_status(&self.context.client, cluster, &status).await {
             Ok(cluster_events) => {
                 for event in &cluster_events {
@@ -288,6 +296,10 @@ fn conditions_after(
         (_, Cause::Recent) => conditions.reconciling_by("StepRefused", message.clone()),
         // The pod template is the only part of the StatefulSet that users can write freely.
         (Some(Action::ApplySet { .. }), Cause::Object) => conditions.stalled_by("InvalidPodTemplate", message.clone()),
+        // Some claims may have grown already, so the size cannot be set back. Kubernetes has no typed reason for a quota.
+        (Some(Action::GrowClaim { .. }), _) if message.contains("exceeded quota") => {
+            conditions.stalled_by("VolumeNotExpandable", format!("{message}; raise the namespace's ResourceQuota"))
+        }
         (Some(Action::GrowClaim { .. }), _) => {
             let remedy = "allow expansion in the volumes' StorageClass, or set storage.size back to status.volumeSize";
             conditions.stalled_by("VolumeNotExpandable", format!("{message}; {remedy}"))
@@ -354,5 +366,9 @@ mod tests {
         let stalled = refused(&demo, Cause::Lasting).get(ConditionKind::Stalled).clone();
         assert_eq!(stalled.reason, "VolumeNotExpandable");
         assert!(stalled.message.contains("allow expansion in the volumes' StorageClass"), "{}", stalled.message);
+        let over_quota = StepResult::Refused { message: "exceeded quota: team".to_owned(), cause: Cause::Lasting };
+        let conditions = conditions_after(&demo.desired, &demo.observed, &demo.plan(), Some(&over_quota));
+        let advice = "exceeded quota: team; raise the namespace's ResourceQuota";
+        assert_eq!(conditions.get(ConditionKind::Stalled).message, advice);
     }
 }

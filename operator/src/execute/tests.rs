@@ -14,6 +14,7 @@ use crate::{
     ids::{ConfigurationIndex, MemberId},
     mock_api_server::MockApiServer,
     nodes::NodeError,
+    observed::Origin,
 };
 
 fn pod(uid: &str) -> Value {
@@ -103,7 +104,7 @@ async fn changes_to_claims_name_the_observed_version() {
     let (claims, uid, seen) = (Claims::new(&api_server.client(), "ns", "demo"), "c1".into(), "7".into());
     let cluster = "c0ffee".into();
     claims
-        .annotate("data-demo-1", (&uid, &seen), (&cluster, MemberId(3), Some(ConfigurationIndex(12))))
+        .annotate("data-demo-1", (&uid, &seen), (&cluster, MemberId(3), Some(ConfigurationIndex(12))), Origin::Started)
         .await
         .expect("annotated");
     claims.release("data-demo-1", (&uid, &seen)).await.expect("released");
@@ -113,7 +114,7 @@ async fn changes_to_claims_name_the_observed_version() {
         sent[0].body,
         json!({ "metadata": { "uid": "c1", "resourceVersion": "7", "annotations": {
             "silhouette.dev/cluster-id": "c0ffee", "silhouette.dev/member-id": "3", "silhouette.dev/released": null,
-            "silhouette.dev/configuration-index": "12",
+            "silhouette.dev/configuration-index": "12", "silhouette.dev/claim-uid": "c1/started",
         } } })
     );
     assert_eq!(

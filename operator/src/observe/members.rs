@@ -5,7 +5,10 @@ use std::{
     time::Duration,
 };
 
-use silhouette_proto::v1::{Addresses, Configuration, Identity, Member, MemberState, Progress};
+use silhouette_proto::{
+    default_budget_bytes,
+    v1::{Addresses, Configuration, Identity, Member, MemberState, Progress},
+};
 
 use super::{ObserveError, Subject, replicas};
 use crate::{
@@ -126,6 +129,17 @@ impl<'a> MemberView<'a> {
             memory_bytes: member.memory_budget_bytes,
         }))
     }
+}
+
+/// The memory that a node needs for the present rounds. It is rounded up, so that the status does not change with each round.
+///
+/// What the largest voter has now always counts as enough. A leader of 0.10 reports no need, so under it, no less is accepted than the
+/// largest pod's `limit` gives.
+pub(super) fn needed_memory(cluster: &ClusterSeen, leader: &NodeReport, limit: Option<u64>) -> Option<u64> {
+    const STEP_BYTES: u64 = 32 << 20;
+    let present = cluster.voters().map(|voter| voter.memory_bytes).max().filter(|bytes| *bytes > 0)?;
+    let reported = leader.status.least_budget_bytes.and_then(|bytes| bytes.max(1).checked_next_multiple_of(STEP_BYTES));
+    Some(reported.or(limit.map(default_budget_bytes))?.min(present))
 }
 
 fn is_silent(progress: &Progress) -> bool {

@@ -16,7 +16,7 @@ use crate::{
     api::ByteQuantity,
     ids::{ClusterId, ConfigurationIndex, MemberId, Ordinal, ResourceVersion, Revision, Uid},
     labels, migration,
-    observed::{ClaimSeen, Container, NodeSeen, PodSeen, VolumeSeen},
+    observed::{ClaimSeen, Container, NodeSeen, Origin, PodSeen, VolumeSeen},
     resources,
     resources::{DATA_VOLUME, SERVER_CONTAINER},
 };
@@ -114,6 +114,12 @@ fn is_stuck(pod: &Pod, machine_ready: Timestamp, now: Timestamp) -> bool {
     now.duration_since(since) >= STUCK_AFTER
 }
 
+/// The memory limit of the server's container, in bytes.
+pub(super) fn memory_limit(pod: &Pod) -> Option<u64> {
+    let server = pod.spec.as_ref()?.containers.iter().find(|container| container.name == SERVER_CONTAINER)?;
+    bytes(server.resources.as_ref()?.limits.as_ref()?.get("memory")?)
+}
+
 /// The state of the server's container.
 fn server_state(pod: &Pod) -> Option<&ContainerState> {
     let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
@@ -146,9 +152,23 @@ pub(super) fn claim_seen(claim: &PersistentVolumeClaim) -> ClaimSeen {
         cluster: annotation(labels::CLUSTER_ID).map(ClusterId::from),
         member: annotation(labels::MEMBER_ID).and_then(|member| member.parse().ok()).map(MemberId),
         index: annotation(labels::CONFIGURATION_INDEX).and_then(|index| index.parse().ok()).map(ConfigurationIndex),
+        origin: origin(claim),
         released: is_released(annotations),
         terminating: claim.metadata.deletion_timestamp.is_some(),
         volume: volume_seen(claim),
+    }
+}
+
+/// A claim keeps its data source for good, so that counts only until a member is recorded on it.
+fn origin(claim: &PersistentVolumeClaim) -> Origin {
+    let has_source =
+        claim.spec.as_ref().is_some_and(|spec| spec.data_source.is_some() || spec.data_source_ref.is_some());
+    match claim.annotations().get(labels::CLAIM_UID) {
+        Some(uid) if claim.metadata.uid.as_ref() == Some(uid) => Origin::Seen,
+        Some(uid) if claim.metadata.uid.as_deref() == uid.strip_suffix(labels::STARTED_SUFFIX) => Origin::Started,
+        Some(_) => Origin::Restored,
+        None if has_source && !claim.annotations().contains_key(labels::CLUSTER_ID) => Origin::Restored,
+        None => Origin::Unknown,
     }
 }
 

@@ -12,7 +12,7 @@ use super::{Action, MemberChange, Situation, Step};
 use crate::{
     desired::Desired,
     ids::{MemberId, Ordinal},
-    observed::{Answer, Child, ClusterSeen, MemberSeen, PodSeen},
+    observed::{Answer, Child, ClusterSeen, MemberSeen, Origin, PodSeen},
 };
 
 type Concern = fn(&Situation<'_>) -> Vec<Step>;
@@ -27,7 +27,8 @@ pub(super) fn of(desired: &Desired) -> &'static [Concern] {
 
 /// All concerns of a running cluster, in order. Pods that cannot run come early, so that reverting a bad image always
 /// takes effect.
-const CONCERNS: [Concern; 17] = [
+const CONCERNS: [Concern; 18] = [
+    hold,
     protect,
     remember,
     unstick,
@@ -47,9 +48,19 @@ const CONCERNS: [Concern; 17] = [
     label_pods,
 ];
 
+fn hibernate(situation: &Situation<'_>) -> Vec<Step> {
+    remove_pods(situation, "the cluster is to hibernate; its volumes stay")
+}
+
+/// Stops the StatefulSet from starting pods on restored volumes that could outvote an intact one.
+fn hold(situation: &Situation<'_>) -> Vec<Step> {
+    let reason = "restored volumes could outvote one that was not restored";
+    situation.restored_majority().map_or_default(|_| remove_pods(situation, reason))
+}
+
 /// Removes all pods. As when a cluster shrinks, a mark comes first: if the cluster is resumed before the step, the mark
 /// is removed, and a delayed step finds another version.
-fn hibernate(situation: &Situation<'_>) -> Vec<Step> {
+fn remove_pods(situation: &Situation<'_>, reason: &str) -> Vec<Step> {
     let has_pods = situation.observed.replicas.values().any(|replica| replica.pod.is_some());
     let action = match &situation.observed.set {
         // Only a StatefulSet removes its pods.
@@ -58,7 +69,7 @@ fn hibernate(situation: &Situation<'_>) -> Vec<Step> {
         Some(set) if set.released => Some(Action::ApplySet { replicas: 0, seen: Some(set.version.clone()) }),
         Some(set) => Some(Action::ReleaseReplicas { replicas: 0, seen: set.version.clone() }),
     };
-    action.map(|action| Step::new(action, "the cluster is to hibernate; its volumes stay")).into_iter().collect()
+    action.map(|action| Step::new(action, reason)).into_iter().collect()
 }
 
 /// Raises the budget to what the current voters need, or those whose pods are about to be recreated. Keeps a budget
@@ -88,6 +99,8 @@ fn remember(situation: &Situation<'_>) -> Vec<Step> {
         .filter_map(|(ordinal, replica)| {
             let claim = replica.claim.as_ref().filter(|claim| !claim.terminating)?;
             let (cluster, member) = match &replica.answer {
+                // Until it has a leader, a restored member is as far behind as its snapshot.
+                Answer::Member { sees_leader: false, .. } if claim.origin == Origin::Restored => return None,
                 Answer::Member { cluster, member, .. } => (cluster, member),
                 // A silent member keeps its claim if the user no longer declares it lost.
                 Answer::Silent if claim.released && !is_given_up(situation, claim.member) => {
@@ -102,7 +115,8 @@ fn remember(situation: &Situation<'_>) -> Vec<Step> {
             let is_to_be_replaced =
                 |seen: &MemberSeen| situation.is_fenced(seen) && is_given_up(situation, Some(seen.id));
             let is_still_needed = claim.released && !moves && seen.is_some_and(|seen| !is_to_be_replaced(seen));
-            (!is_recorded || is_still_needed).then(|| {
+            let origin = situation.origin_once_seen(*ordinal);
+            (!is_recorded || claim.origin != origin || is_still_needed).then(|| {
                 let listing = situation.observed.cluster.as_ref().filter(|view| view.member(*member).is_some());
                 let action = Action::AnnotateClaim {
                     ordinal: *ordinal,
@@ -111,6 +125,7 @@ fn remember(situation: &Situation<'_>) -> Vec<Step> {
                     cluster: cluster.clone(),
                     member: *member,
                     index: listing.map(|view| view.index).or(claim.index.filter(|_| is_recorded)),
+                    origin,
                 };
                 Step::new(action, format!("its claim holds the data of member {member} of cluster {cluster}"))
             })
@@ -243,8 +258,7 @@ fn renew_pods(situation: &Situation<'_>) -> Vec<Step> {
         Some((ordinal, _)) if leads(*ordinal) => {
             hand_over(situation, *ordinal, "its pod is the last with an outdated template")
         }
-        Some((ordinal, _)) => hand_back(situation, *ordinal),
-        None => None,
+        _ => None,
     };
     let evictions = old.iter().map(|(ordinal, pod)| {
         let action = Action::Evict { ordinal: *ordinal, pod: pod.uid.clone() };
@@ -258,8 +272,7 @@ fn renew_pods(situation: &Situation<'_>) -> Vec<Step> {
 /// so a useless transfer would delay the replacement of lost members.
 fn hand_over(situation: &Situation<'_>, leader: Ordinal, why: &str) -> Option<Step> {
     let cluster = situation.led()?;
-    let lacks_memory = situation.updated_with_less_memory(cluster.leader()?).is_some();
-    if lacks_memory || !situation.unready_voters(cluster.leader).is_empty() {
+    if !situation.unready_voters(cluster.leader).is_empty() {
         return None;
     }
     let revision = &situation.observed.set.as_ref()?.revision;
@@ -269,17 +282,6 @@ fn hand_over(situation: &Situation<'_>, leader: Ordinal, why: &str) -> Option<St
     let successor = others.max_by_key(|voter| (is_new(voter), Reverse(voter.ordinal)))?;
     let reason = format!("{} is the leader, and {why}", situation.desired.pod(leader));
     Some(Step::new(transfer(cluster, successor), reason))
-}
-
-/// Transfers leadership to the outdated voter at this ordinal, if the only updated voter leads and has less memory. Only
-/// another leader can say whether that memory is enough.
-fn hand_back(situation: &Situation<'_>, ordinal: Ordinal) -> Option<Step> {
-    let cluster = situation.led()?;
-    let voter = cluster.voters().find(|voter| voter.ordinal == ordinal && situation.can_lead(voter))?;
-    let leader = situation.updated_with_less_memory(voter).filter(|updated| Some(updated.id) == cluster.leader)?;
-    let reason =
-        format!("{} has less memory now, which another leader must check", situation.desired.pod(leader.ordinal));
-    Some(Step::new(transfer(cluster, voter), reason))
 }
 
 fn transfer(cluster: &ClusterSeen, to: &MemberSeen) -> Action {

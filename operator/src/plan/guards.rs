@@ -24,6 +24,7 @@ pub struct Guard {
 pub const GUARDS: &[Guard] = &[
     Guard { name: "nothing-changes-while-paused", refuses: nothing_changes_while_paused },
     Guard { name: "disks-belong-to-one-cluster", refuses: disks_belong_to_one_cluster },
+    Guard { name: "restored-volumes-do-not-outvote", refuses: restored_volumes_do_not_outvote },
     Guard { name: "no-cluster-is-on-record", refuses: no_cluster_is_on_record },
     Guard { name: "every-disk-is-empty", refuses: every_disk_is_empty },
     Guard { name: "a-leader-answers", refuses: members::a_leader_answers },
@@ -41,12 +42,12 @@ pub const GUARDS: &[Guard] = &[
     Guard { name: "the-set-keeps-new-voters", refuses: the_set_keeps_new_voters },
     Guard { name: "the-set-covers-members", refuses: the_set_covers_members },
     Guard { name: "the-set-is-recreated-only-when-stable", refuses: the_set_is_recreated_only_when_stable },
+    Guard { name: "the-template-has-enough-memory", refuses: the_template_has_enough_memory },
     Guard { name: "hibernation-deletes-no-disk", refuses: hibernation_deletes_no_disk },
     Guard { name: "new-replicas-are-empty", refuses: new_replicas_are_empty },
     Guard { name: "the-claim-is-unused", refuses: the_claim_is_unused },
     Guard { name: "volumes-move-one-at-a-time", refuses: volumes_move_one_at_a_time },
     Guard { name: "the-other-voters-are-ready", refuses: members::the_other_voters_are_ready },
-    Guard { name: "updated-voters-have-enough-memory", refuses: members::updated_voters_have_enough_memory },
     Guard { name: "the-leader-is-not-evicted", refuses: members::the_leader_is_not_evicted },
     Guard { name: "no-quorum-needs-a-deleted-pod", refuses: members::no_quorum_needs_a_deleted_pod },
     Guard { name: "the-last-disk-keeps-its-pod", refuses: members::the_last_disk_keeps_its_pod },
@@ -145,7 +146,7 @@ fn the_set_keeps_new_voters(situation: &Situation<'_>, action: &Action) -> Optio
 /// The StatefulSet must include every pod that may belong to a member.
 fn the_set_covers_members(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let (Action::ApplySet { replicas, .. } | Action::ReleaseReplicas { replicas, .. }) = action else { return None };
-    if situation.desired.hibernated {
+    if situation.desired.hibernated || situation.restored_majority().is_some() {
         return None;
     }
     let needed = situation.replicas_in_use();
@@ -156,6 +157,31 @@ fn the_set_covers_members(situation: &Situation<'_>, action: &Action) -> Option<
         );
         Blocker::new(BlockerCode::PlaceInUse, message)
     })
+}
+
+/// Once the StatefulSet has a template, every pod that restarts gets it, whether the operator or a drain restarts it. A StatefulSet
+/// without pods may have any template, and is checked when it gets some.
+fn the_template_has_enough_memory(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+    let Situation { desired, observed, .. } = situation;
+    let is_in_use = observed.set.as_ref().is_some_and(|set| !set.is_outdated && set.replicas > 0);
+    let brings_template = match action {
+        Action::ApplySet { replicas: 1.., .. } | Action::RemakeSet { .. } => !is_in_use,
+        // The StatefulSet may have got its template before the rounds needed more.
+        Action::Evict { ordinal, .. } => situation.old_pods().any(|(old, _)| old == *ordinal),
+        _ => false,
+    };
+    let needed = observed.needed_memory.filter(|needed| brings_template && desired.memory_bytes < *needed)?;
+    let otherwise = match situation.led() {
+        Some(_) => "delete the largest rounds",
+        None => "if the rounds are gone, remove status.neededMemory",
+    };
+    let message = format!(
+        "the spec gives each node {} MiB for rounds, and they need {} MiB, so no pod gets it; raise resources.memory again, or \
+         {otherwise}",
+        desired.memory_bytes >> 20,
+        needed.div_ceil(1 << 20)
+    );
+    Some(Blocker::new(BlockerCode::TooLittleMemory, message))
 }
 
 /// A claim that is being deleted disappears with its pod, so no pod stops for hibernation until it was replaced.
@@ -246,6 +272,20 @@ fn newer_volumes_are_kept(situation: &Situation<'_>, action: &Action) -> Option<
     );
     let message = endangers.then(|| situation.newer_volume()).flatten()?;
     Some(Blocker::new(BlockerCode::NewerVolume, message))
+}
+
+/// While restored volumes could outvote an intact one, no pod starts, and nothing happens to claims or members.
+fn restored_volumes_do_not_outvote(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
+    let is_harmless = matches!(
+        action,
+        Action::ApplySet { replicas: 0, .. }
+            | Action::ReleaseReplicas { replicas: 0, .. }
+            | Action::Apply { .. }
+            | Action::SetBudget { .. }
+            | Action::Secure { .. }
+    );
+    let message = situation.restored_majority().filter(|_| !is_harmless)?;
+    Some(Blocker::new(BlockerCode::RestoredVolumes, message))
 }
 
 /// A healthy voter gives up its volume only while all others have the data, and keep them.

@@ -1,15 +1,65 @@
-//! Recognises volumes that are newer than the cluster.
+//! Recognises restores from snapshots that endanger the latest rounds.
 //!
-//! If a majority is restored from snapshots, its leader does not know the members that were added since. Their volumes
-//! look like those of removed members, but may have the only copies of the latest rounds.
+//! A restored majority can elect a leader, and overwrite the volumes that were not restored. If it runs all the same, its leader
+//! does not know the members that were added since. Their volumes look like those of removed members, but may have the only
+//! copies of the latest rounds.
 
 use super::Situation;
 use crate::{
     ids::{MemberId, Ordinal},
-    observed::{Answer, ClusterSeen, Replica},
+    observed::{Answer, ClaimSeen, ClusterSeen, Origin, Replica},
+    resources,
 };
 
 impl Situation<'_> {
+    /// If restored claims form a majority beside a member's claim that was not restored: that, and the user's choices.
+    ///
+    /// Only claims count, since what the nodes say would change as soon as they are stopped.
+    pub(crate) fn restored_majority(&self) -> Option<String> {
+        let restored = self.claims_with(|claim| claim.origin == Origin::Restored);
+        let intact =
+            self.claims_with(|claim| matches!(claim.origin, Origin::Seen | Origin::Unknown) && claim.cluster.is_some());
+        (self.is_majority(restored.len()) && !intact.is_empty()).then(|| {
+            let claims = |ordinals: Vec<Ordinal>| {
+                ordinals.into_iter().map(|ordinal| resources::claim(&self.desired.name, ordinal)).collect::<Vec<_>>()
+            };
+            let (restored, intact) = (claims(restored), claims(intact));
+            format!(
+                "{} were restored, and could outvote {}, which may have newer rounds, so no pod runs; to keep those rounds, run \
+                 `kubectl delete pvc {}`, and then {}{}; to keep only what was restored, run `kubectl delete pvc {}`",
+                restored.join(" and "),
+                intact.join(" and "),
+                restored.join(" "),
+                self.recovery_command(&[]),
+                if intact.len() > 1 { ", which says which one of them to keep" } else { "" },
+                intact.join(" ")
+            )
+        })
+    }
+
+    /// What to record of a claim whose member answers. Claims are recorded one at a time, and the first of a restored majority must
+    /// not look like an intact claim beside the others.
+    pub(super) fn origin_once_seen(&self, ordinal: Ordinal) -> Origin {
+        let is_restored = self
+            .observed
+            .claim(ordinal)
+            .is_some_and(|claim| matches!(claim.origin, Origin::Restored | Origin::Started));
+        let mut others = self.claims_with(|claim| claim.origin == Origin::Restored);
+        others.retain(|other| *other != ordinal);
+        if is_restored && self.is_majority(others.len()) { Origin::Started } else { Origin::Seen }
+    }
+
+    fn claims_with(&self, holds: impl Fn(&ClaimSeen) -> bool) -> Vec<Ordinal> {
+        let is_selected =
+            |ordinal: &Ordinal| self.observed.claim(*ordinal).is_some_and(|claim| !claim.terminating && holds(claim));
+        self.ordinals_with_data().filter(is_selected).collect()
+    }
+
+    /// Whether so many are a majority of the claims that have data. The spec may ask for more members than there are.
+    fn is_majority(&self, claims: usize) -> bool {
+        claims * 2 > self.claims_with(|claim| claim.origin == Origin::Restored || claim.cluster.is_some()).len()
+    }
+
     /// The volumes that may be newer than the leader's, each with its member, unless the user has given them up.
     pub(super) fn newer_volumes(&self) -> impl Iterator<Item = (Ordinal, MemberId)> {
         self.observed.replicas.iter().filter_map(|(ordinal, replica)| {

@@ -219,21 +219,6 @@ impl<'a> Situation<'a> {
         pods.filter(move |(_, pod)| is_old(pod))
     }
 
-    /// An updated voter that offers less memory than `voter`, unless the leader confirms that the rounds fit: it does so
-    /// by reporting that a follower with no more memory has caught up.
-    pub(super) fn updated_with_less_memory(&self, voter: &MemberSeen) -> Option<&'a MemberSeen> {
-        let (cluster, set) = (self.led()?, self.observed.set.as_ref()?);
-        let is_enough = |bytes: u64| {
-            let mut followers = cluster.voters().filter(|other| Some(other.id) != cluster.leader);
-            followers.any(|follower| follower.caught_up && follower.memory_bytes <= bytes)
-        };
-        let is_updated =
-            |other: &&MemberSeen| self.observed.pod(other.ordinal).is_some_and(|pod| pod.revision == set.revision);
-        let smaller = cluster.voters().filter(is_updated).filter(|other| other.memory_bytes < voter.memory_bytes);
-        // The leader comes last, since it stays in doubt only if no follower is.
-        smaller.filter(|other| !is_enough(other.memory_bytes)).min_by_key(|other| Some(other.id) == cluster.leader)
-    }
-
     /// Whether the whole cluster is down, and the API server's view of it is reliable: every pod has not been Ready for
     /// a while although its Kubernetes node is, and no node that answers sees a leader. Silence alone is not evidence.
     pub(super) fn is_cluster_stuck(&self) -> bool {

@@ -9,7 +9,7 @@ pub use tls::TlsChange;
 use super::{Blocker, Situation};
 use crate::{
     ids::{ClusterId, ConfigurationIndex, InstanceId, MemberId, Ordinal, ResourceVersion, Uid},
-    observed::Child,
+    observed::{Child, Origin},
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,6 +68,7 @@ pub enum Action {
         member: MemberId,
         /// A configuration that has the member, if one is known.
         index: Option<ConfigurationIndex>,
+        origin: Origin,
     },
     /// Found a cluster on a node whose disk is empty.
     Bootstrap {

@@ -4,6 +4,7 @@ mod found;
 mod grow;
 mod hibernate;
 mod identity;
+mod memory;
 mod objects;
 mod replace;
 mod restore;

@@ -144,9 +144,7 @@ async fn an_event_names_what_was_done_and_to_which_pod() {
     let resource = resource(&json!({}));
     let cluster_event = ClusterEvent::of_step(&step, "ns");
     events.publish(&resource, &cluster_event).await.expect("published");
-    events.publish(&resource, &cluster_event).await.expect("reported already");
     let sent = api_server.sent();
-    assert_eq!(sent.len(), 1, "an event is not reported twice");
     assert_eq!(sent[0].line, "POST /apis/events.k8s.io/v1/namespaces/ns/events?");
     let event = &sent[0].body;
     assert_eq!(
@@ -158,27 +156,41 @@ async fn an_event_names_what_was_done_and_to_which_pod() {
     assert_eq!(event["reportingInstance"], "operator-0");
 }
 
-fn key(note: &str) -> EventKey {
-    EventKey { cluster: "uid".into(), reason: Reason::PodEvicted, note: note.to_owned() }
+fn observation(reason: Reason, note: &str) -> ClusterEvent {
+    ClusterEvent { reason, note: note.to_owned(), action: OBSERVE, pod: None }
 }
 
 #[tokio::test]
-async fn an_event_is_repeated_only_after_a_while() {
-    let config = kube::Config::new(http::Uri::from_static("http://127.0.0.1:1"));
-    let events = Events::new(Client::try_from(config).expect("it connects later"), None);
-    let start = Instant::now();
-    assert!(events.remember(key("evict demo-1"), start));
-    assert!(events.remember(key("evict demo-2"), start), "another pod is another event");
-    assert!(!events.remember(key("evict demo-1"), start + REPEAT_AFTER / 2));
-    assert!(events.remember(key("evict demo-1"), start + REPEAT_AFTER));
-    assert_eq!(events.recent.lock().len(), 1, "old events are forgotten");
+async fn an_event_is_dropped_only_if_it_repeats_the_previous_one() {
+    let api_server = (0..3).fold(MockApiServer::default(), |server, _| server.answers(201, json!({ "metadata": {} })));
+    let (events, resource) = (Events::new(api_server.client(), None), resource(&json!({})));
+    for reason in [Reason::Stalled, Reason::Resumed, Reason::Stalled, Reason::Stalled] {
+        events.publish(&resource, &observation(reason, "a sentence")).await.expect("published");
+    }
+    let sent: Vec<_> = api_server.sent().iter().map(|request| request.body["reason"].clone()).collect();
+    assert_eq!(sent, ["Stalled", "Resumed", "Stalled"]);
 }
 
-#[test]
-fn a_long_note_is_cut_at_a_character_boundary() {
-    let note = format!("{}é", "a".repeat(MAX_NOTE_BYTES - 1));
-    assert_eq!(shortened(&note).len(), MAX_NOTE_BYTES - 1);
-    assert_eq!(shortened("short"), "short");
+#[tokio::test]
+async fn a_new_operator_publishes_what_its_predecessor_has_only_written_to_the_status() {
+    let cases: [(_, &[_], &[Reason]); 6] = [
+        ("True", &[("Stalled", "QuorumLost: a"), ("Resumed", "NotStalled: a")], &[Reason::Stalled]),
+        ("True", &[("Stalled", "VotersNotReady: a")], &[Reason::Stalled]),
+        ("True", &[("Resumed", "NotStalled: a"), ("Stalled", "QuorumLost: a")], &[]),
+        ("True", &[], &[Reason::Stalled]),
+        ("False", &[("Stalled", "QuorumLost: a")], &[Reason::Resumed]),
+        ("False", &[], &[]),
+    ];
+    for (is_stalled, stored, expected) in cases {
+        let event = |((reason, note), second): (&(&str, &str), u32)| json!({ "metadata": {}, "reason": reason, "note": note, "eventTime": format!("2026-11-25T02:00:0{second}.000000Z") });
+        let items: Vec<_> = stored.iter().zip(0..).map(event).collect();
+        let api_server = MockApiServer::default().answers(200, json!({ "metadata": {}, "items": items }));
+        let conditions = [condition_with_reason("Stalled", is_stalled, "QuorumLost"), condition("Quorate", "True")];
+        let (events, resource) = (Events::new(api_server.client(), None), resource(&json!(status(&conditions))));
+        let missed: Vec<_> = events.missed(&resource).await.into_iter().map(|event| event.reason).collect();
+        assert_eq!(missed, expected, "{stored:?}");
+        assert!(events.missed(&resource).await.is_empty() && api_server.sent().len() == 1, "it asks only once");
+    }
 }
 
 fn page() -> String {
@@ -186,7 +198,7 @@ fn page() -> String {
         "# Operator events\n\n\
          `kubectl describe slc NAME` and `kubectl events --for slc/NAME` show these events. The operator writes an event when\n\
          it has carried out a step or a condition has changed. It writes none while nothing happens, and does not\n\
-         repeat the same message within ten minutes. Pending steps are not events: see the conditions and\n\
+         repeat its last message within ten minutes. Pending steps are not events: see the conditions and\n\
          `status.plan`.\n\n\
          This page is generated from the code: change the reason, then run `make docs`.\n\n\
          | Reason | Type | When |\n|---|---|---|\n",

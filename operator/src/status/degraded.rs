@@ -13,12 +13,16 @@ use crate::{
 pub(super) fn degraded(situation: &Situation<'_>) -> (Truth, Explanation) {
     let Some(cluster) = &situation.observed.cluster else { return no_member_answers(situation) };
     let mut unready = situation.unready_voters(None);
-    let voters = cluster.voters().count();
+    let (voters, asked_for) = (cluster.voters().count(), situation.desired.replicas as usize);
+    let ready = format!("{} of {} voters ready", voters - unready.len(), voters.max(asked_for));
     unready.sort_by_key(|voter| cause(situation, voter));
     if let Some(first) = unready.first() {
-        let message =
-            format!("{} of {voters} voters ready; {}", voters - unready.len(), situation.why_not_ready(first));
+        let message = format!("{ready}; {}", situation.why_not_ready(first));
         return (Truth::True, (cause(situation, first).as_str(), message));
+    }
+    if voters < asked_for {
+        let message = format!("{ready}; the others have not joined yet{}", situation.silence());
+        return (Truth::True, (Cause::Other.as_str(), message));
     }
     if let Some(message) = cluster.voters().find_map(|voter| situation.storage_damage(voter.ordinal)) {
         return (Truth::True, ("StorageDamaged", message));
@@ -30,7 +34,7 @@ pub(super) fn degraded(situation: &Situation<'_>) -> (Truth, Explanation) {
     if let Some(message) = co_located(situation, cluster) {
         return (Truth::True, ("CoLocated", message));
     }
-    (Truth::False, ("InReserve", format!("{voters} of {voters} voters ready, each on its own node")))
+    (Truth::False, ("InReserve", format!("{ready}, each on its own node")))
 }
 
 /// Why a voter is not Ready: first what needs manual action.

@@ -31,7 +31,8 @@ impl SilhouetteClusterStatus {
         let View { observed, plan, conditions, version } = *view;
         let name = cluster.name_any();
         let seen = observed.cluster.as_ref();
-        let shown = plan.next().or(plan.steps.first());
+        let volume_bytes = cluster.spec.storage.size.bytes().unwrap_or_default();
+        let percent = observed.stored_bytes.and_then(|stored| stored.saturating_mul(100).checked_div(volume_bytes));
         Self {
             observed_generation: cluster.metadata.generation.unwrap_or_default(),
             conditions: with_transition_times(cluster, conditions, now),
@@ -45,8 +46,11 @@ impl SilhouetteClusterStatus {
             lists: Vec::new(),
             version: version.map(str::to_owned),
             volume_size: volume_size(observed),
+            full: percent.map(|percent| format!("{percent}%")),
+            needed_memory: observed.needed_memory.map(|bytes| ByteQuantity::from(bytes).0),
+            waiting_since: None,
             rollout_cause: None,
-            next: shown.map(Step::short),
+            next: plan.next().map(Step::short),
             plan: plan.steps.iter().map(StepStatus::from).collect(),
         }
     }

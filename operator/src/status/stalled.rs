@@ -2,7 +2,7 @@
 
 use super::Explanation;
 use crate::{
-    observed::{Answer, MemberSeen, Replica},
+    observed::{Answer, ClaimSeen, MemberSeen, Origin, Replica},
     plan::{BlockerCode, Identity, Plan, Situation},
     resources::{self, Port},
 };
@@ -29,11 +29,16 @@ pub(super) fn stalled(situation: &Situation<'_>, plan: &Plan) -> Option<Explanat
         }
         Identity::Known(_) => {
             let last_disk = || if plan.next().is_none() { blocker(BlockerCode::LastDisk) } else { None };
-            copied_volumes(situation)
+            let too_little_memory = || if plan.next().is_none() { blocker(BlockerCode::TooLittleMemory) } else { None };
+            let restored =
+                situation.restored_majority().map(|message| (BlockerCode::RestoredVolumes.as_str(), message));
+            restored
+                .or_else(|| copied_volumes(situation))
                 .or_else(|| Some((BlockerCode::NewerVolume.as_str(), situation.newer_volume()?)))
                 .or_else(|| quorum_lost(situation))
                 .or_else(|| disks_failed(situation))
                 .or_else(last_disk)
+                .or_else(too_little_memory)
                 .or_else(|| image_too_old(situation))
         }
         Identity::Unknown => blocker(BlockerCode::InvalidAnnotation).or_else(|| image_too_old(situation)),
@@ -91,12 +96,19 @@ fn copied_volumes(situation: &Situation<'_>) -> Option<Explanation> {
     explain(seen, format!("keep every volume, and once their pods run, continue the cluster here with `{command}`"))
 }
 
-/// Silence is not enough: a disk counts as lost only if it was replaced or its claim is gone.
+/// Silence is not enough: a disk counts as lost only if it was replaced or its claim is gone or is waiting for an empty volume.
 fn has_lost_disk(situation: &Situation<'_>, member: &MemberSeen) -> bool {
+    // A snapshot may have been restored for another pod.
+    let has_it =
+        |replica: &Replica| matches!(&replica.answer, Answer::Member { instance, .. } if *instance == member.instance);
+    if situation.observed.replicas.values().any(has_it) {
+        return false;
+    }
+    let is_empty = |claim: &ClaimSeen| claim.volume.capacity.is_none() && claim.origin != Origin::Restored;
     match situation.observed.answer(member.ordinal) {
         Answer::Uninitialised { .. } => true,
         Answer::Member { member: other, .. } | Answer::Removed { member: other, .. } => *other != member.id,
-        Answer::Silent => situation.observed.claim(member.ordinal).is_none(),
+        Answer::Silent => situation.observed.claim(member.ordinal).is_none_or(is_empty),
     }
 }
 
@@ -107,7 +119,11 @@ fn quorum_lost(situation: &Situation<'_>) -> Option<Explanation> {
         return None;
     }
     let lost = cluster.voters().filter(|voter| has_lost_disk(situation, voter));
-    let lost: Vec<String> = lost.map(|voter| situation.desired.pod(voter.ordinal)).collect();
+    let lost: Vec<_> = lost.collect();
+    // No empty node can vouch for a member whose pod cannot be scheduled.
+    let is_unscheduled = |voter: &&&MemberSeen| situation.observed.obstacles.contains_key(&voter.ordinal);
+    let unscheduled: Vec<_> = lost.iter().filter(is_unscheduled).map(|voter| voter.id).collect();
+    let lost: Vec<String> = lost.iter().map(|voter| situation.desired.pod(voter.ordinal)).collect();
     let voters = cluster.voters().count();
     ((voters - lost.len()) * 2 <= voters).then(|| {
         let message = format!(
@@ -115,7 +131,7 @@ fn quorum_lost(situation: &Situation<'_>) -> Option<Explanation> {
              volumes if they still exist; otherwise, to recover from a volume that is left, {}",
             lost.len(),
             lost.join(", "),
-            situation.recovery_command(&[])
+            situation.recovery_command(&unscheduled)
         );
         ("QuorumLost", message)
     })

@@ -222,6 +222,39 @@ fn the_recovery_from_one_moved_volume_names_the_members_that_are_elsewhere() {
 }
 
 #[test]
+fn a_snapshot_that_was_restored_for_another_pod_does_not_count_as_lost() {
+    let mut demo = moved();
+    let survivor = demo.replica(2).answer.clone();
+    demo.wipe(1);
+    demo.wipe(2);
+    demo.replica(0).answer = survivor;
+    assert!(demo.stalled().ends_with(" --lost 1,2`"), "{}", demo.stalled());
+}
+
+#[test]
+fn new_claims_without_volumes_are_lost_disks() {
+    let mut demo = Demo::settled(3);
+    for ordinal in [1, 2] {
+        demo.lose_node(ordinal);
+        demo.claim(ordinal).volume.capacity = None;
+        demo.observed.obstacles.insert(crate::ids::Ordinal(ordinal), "cannot be scheduled".to_owned());
+    }
+    demo.lose_leader();
+    let stalled = demo.stalled();
+    assert!(stalled.starts_with("QuorumLost") && stalled.ends_with("recover demo --lost 2,3`"), "{stalled}");
+    demo.claim(1).origin = crate::observed::Origin::Restored;
+    assert!(demo.stalled().starts_with("NotStalled"), "a snapshot may take long to be restored");
+}
+
+#[test]
+fn fewer_voters_than_the_spec_asks_for_are_degraded() {
+    let mut demo = Demo::settled(1);
+    demo.desired.replicas = 3;
+    let degraded = "Degraded=True VotersNotReady: 1 of 3 voters ready; the others have not joined yet";
+    assert_eq!(shown(&demo, ConditionKind::Degraded), degraded);
+}
+
+#[test]
 fn members_that_hold_up_the_cluster_version_are_named() {
     let mut demo = Demo::settled(3);
     demo.cluster().upgrade_blockers = vec![MemberId(2), MemberId(9)];

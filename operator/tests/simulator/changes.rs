@@ -2,11 +2,11 @@
 //!
 //! Operators are as unreliable as in other schedules, but no disk fails, so only the operator could lose a round.
 
-use silhouette_operator::plan::Guard;
+use silhouette_operator::{observed::Origin, plan::Guard};
 
 use crate::{
     controllers,
-    eviction::terminate,
+    eviction::{evict, terminate},
     invariants::{Violation, violated},
     members,
     operator::{FaultLevel, Operator, Snapshots},
@@ -17,6 +17,7 @@ use crate::{
 
 pub(crate) const FIRST_WITH_RESTORE: u64 = 2_000_000;
 pub(crate) const FIRST_WITH_MEMORY: u64 = 3_000_000;
+pub(crate) const FIRST_WITH_RESTORED_CLAIMS: u64 = 4_000_000;
 
 /// Seconds in which the operator could do harm before the administrator looks at the status.
 const UNATTENDED: u64 = 200;
@@ -28,8 +29,12 @@ pub(crate) fn run(guards: &[Guard], seed: u64, log: Log) -> Result<Summary, Viol
     let mut world = World::new(seed, log == Log::Printed);
     (world.tls, world.resource.replicas) = (None, world.resource.replicas.max(3));
     let operators = [Operator::new("first"), Operator::new("second")];
-    let mut schedule = Schedule { world, guards, operators, snapshots: Snapshots::default() };
-    let outcome = if seed < FIRST_WITH_MEMORY { schedule.restore() } else { schedule.change_memory() };
+    let mut schedule = Schedule { world, guards, operators, snapshots: Snapshots::default(), endangered: None };
+    let outcome = match seed {
+        ..FIRST_WITH_MEMORY => schedule.restore(),
+        FIRST_WITH_MEMORY..FIRST_WITH_RESTORED_CLAIMS => schedule.change_memory(),
+        FIRST_WITH_RESTORED_CLAIMS.. => schedule.restore_claims(),
+    };
     outcome.map_err(|violation| with_log(violation, &schedule.world))?;
     Ok(Summary { log: schedule.world.log, events: schedule.world.events, end: READY, settled_after: 0 })
 }
@@ -39,10 +44,12 @@ struct Schedule<'a> {
     guards: &'a [Guard],
     operators: [Operator; 2],
     snapshots: Snapshots,
+    /// A round that restored disks lack, and that the administrator has not given up.
+    endangered: Option<u64>,
 }
 
 impl Schedule<'_> {
-    /// Takes snapshots, changes the members, and restores a majority of the snapshots.
+    /// Takes snapshots, changes the members, and restores a majority of the disks behind their claims.
     fn restore(&mut self) -> Result<(), Violation> {
         self.settle(READY)?;
         let world = &mut self.world;
@@ -94,19 +101,58 @@ impl Schedule<'_> {
         self.settle(READY)
     }
 
-    /// Changes the memory while leaders change. The rounds may need more than the pods have, before or afterwards.
+    /// Replaces a majority of the claims of a hibernated cluster by ones from snapshots, and wakes it while machines are drained.
+    fn restore_claims(&mut self) -> Result<(), Violation> {
+        self.settle(READY)?;
+        let world = &mut self.world;
+        let mut restored: Vec<_> =
+            world.claims.iter().map(|(ordinal, claim)| (*ordinal, world.disks[&claim.uid].clone())).collect();
+        world.rng.shuffle(&mut restored);
+        let intact = restored.split_off(world.rng.usize(restored.len() / 2 + 1..restored.len()));
+        self.settle(READY)?;
+        self.world.resource.hibernated = true;
+        self.settle("Hibernated")?;
+
+        let world = &mut self.world;
+        let newest = *world.disks[&world.claims[&intact[0].0].uid].rounds.last().expect("rounds were published");
+        for (ordinal, snapshot) in &restored {
+            let (uid, version) = (world.unique_name("claim"), world.version());
+            let claim = world.claims.get_mut(ordinal).expect("it has a snapshot");
+            world.disks.remove(&claim.uid);
+            world.disks.insert(uid.clone(), snapshot.clone());
+            (claim.uid, claim.version, claim.origin) = (uid, version, Origin::Restored);
+            (claim.cluster, claim.member, claim.index) = (None, None, None);
+        }
+        (world.resource.hibernated, world.resource.woken_at) = (false, world.now);
+        self.snapshots = Snapshots::default();
+        self.endangered = Some(newest);
+        (0..UNATTENDED).try_for_each(|_| self.drain_and_tick())?;
+        self.settle("RestoredVolumes")?;
+
+        let keeps_intact = self.world.rng.bool();
+        self.world.count(if keeps_intact { "intact volumes kept" } else { "restored volumes kept" });
+        self.endangered = self.endangered.filter(|_| keeps_intact);
+        for (ordinal, _) in if keeps_intact { restored } else { intact } {
+            delete_claim(&mut self.world, ordinal);
+        }
+        self.settle(if keeps_intact { "QuorumLost" } else { READY })
+    }
+
+    /// Changes the memory while leaders change and machines are drained. The rounds may need more than the pods have, before or afterwards.
     fn change_memory(&mut self) -> Result<(), Violation> {
         let before = [256 << 20, 1024 << 20, 1024 << 20][self.world.rng.usize(..3)];
         let after = [256 << 20, 512 << 20, 768 << 20, 2048 << 20][self.world.rng.usize(..4)];
         self.set_memory(before);
         self.settle(READY)?;
         self.world.memory.reserved = RESERVED;
+        self.settle(READY)?;
         self.set_memory(after);
         for _ in 0..UNATTENDED {
             if self.world.once_in(15) {
                 elect_another(&mut self.world);
             }
-            self.tick(FaultLevel::Rough)?;
+            self.drain_and_tick()?;
+            rounds::pods_have_memory(&self.world, before.min(RESERVED))?;
         }
         if after >= RESERVED {
             self.world.count("memory suffices");
@@ -129,11 +175,27 @@ impl Schedule<'_> {
         world.log_event(format!("template {} offers {} MiB", world.resource.template, bytes >> 20));
     }
 
+    /// A second with faults, in which a drain may evict a pod.
+    fn drain_and_tick(&mut self) -> Result<(), Violation> {
+        let ordinal = self.world.rng.u32(..self.world.resource.replicas);
+        if self.world.once_in(20)
+            && let Some(uid) = self.world.pods.get(&ordinal).map(|pod| pod.uid.clone())
+            && evict(&mut self.world, ordinal, &uid, None)?.is_ok()
+        {
+            self.world.count("pod drained");
+        }
+        self.tick(FaultLevel::Rough)
+    }
+
     fn tick(&mut self, level: FaultLevel) -> Result<(), Violation> {
         let world = &mut self.world;
         world.now += 1;
         controllers::tick(world);
         members::tick(world);
+        if let Some(round) = self.endangered {
+            rounds::overwrite(world, round);
+            rounds::is_kept(world, round)?;
+        }
         rounds::tick(world);
         if level == FaultLevel::Rough {
             self.snapshots.take(world);

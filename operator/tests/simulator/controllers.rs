@@ -1,5 +1,7 @@
 //! Simulates Kubernetes' controllers and kubelets in steps of one second. Each sees changes with a delay.
 
+use silhouette_operator::observed::Origin;
+
 use crate::{
     storage::GIB,
     world::{BudgetStatus, Claim, Disk, Pod, Set, World},
@@ -158,6 +160,7 @@ fn create_claim(world: &mut World, ordinal: u32, set: &Set) {
             cluster: None,
             member: None,
             index: None,
+            origin: Origin::Unknown,
             released: false,
             given_up: false,
             terminating: false,

@@ -46,9 +46,10 @@ fn execute(world: &mut World, action: &Action, observation: Observation) -> Step
         Action::SetBudget { min_available, seen } => {
             set_budget(world, *min_available, seen.as_ref().map(|seen| seen.0.as_str()), observation)
         }
-        Action::AnnotateClaim { ordinal, claim, seen, cluster, member, index } => {
+        Action::AnnotateClaim { ordinal, claim, seen, cluster, member, index, origin } => {
             Ok(write_claim(world, ordinal.0, &claim.0, &seen.0).map(|present| {
                 (present.cluster, present.member) = (Some(cluster.0.clone()), Some(member.0));
+                present.origin = *origin;
                 (present.index, present.released, present.given_up) = (index.map(|index| index.0), false, false);
             }))
         }
@@ -67,10 +68,7 @@ fn execute(world: &mut World, action: &Action, observation: Observation) -> Step
         Action::TransferLeadership { cluster, to } => Ok(members::transfer(world, &cluster.0, *to)),
         Action::SetLimits { .. } => unreachable!("simulated resources set no limits"),
         Action::Secure { change, seen } => Ok(tls::carry_out(world, change, seen.as_ref().map(|seen| seen.0.as_str()))),
-        Action::Evict { ordinal, pod } => {
-            rounds::one_pod_at_most_loses_its_memory(world, ordinal.0, observation)?;
-            evict(world, ordinal.0, &pod.0, Some(observation))
-        }
+        Action::Evict { ordinal, pod } => evict(world, ordinal.0, &pod.0, Some(observation)),
         Action::DeletePod { ordinal, pod, seen } => {
             let Some(present) = world.pods.get(&ordinal.0) else { return Ok(Err(CHANGED)) };
             let is_same = present.uid == pod.0 && present.version() == seen.0;

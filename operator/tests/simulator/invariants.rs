@@ -5,7 +5,10 @@ mod stale;
 
 use std::fmt;
 
-use silhouette_operator::status::{ConditionKind, Conditions};
+use silhouette_operator::{
+    observed::Origin,
+    status::{ConditionKind, Conditions},
+};
 
 pub(crate) use harm::{
     budget_covers_new_voters, eviction_does_no_harm, new_voter_keeps_its_disk, only_silent_voters_are_removed,
@@ -152,7 +155,8 @@ pub(crate) fn set_is_stable(world: &World, observation: Observation) -> Result<(
 /// The StatefulSet includes the pods of all members.
 pub(crate) fn set_covers_members(world: &World, replicas: u32, observation: Observation) -> Result<(), Violation> {
     // A step that was planned while the cluster was to hibernate may take effect before the next observation.
-    if replicas == 0 && (world.resource.hibernated || !observation.showed(Some(world.resource.woken_at))) {
+    let is_held = world.claims.values().any(|claim| claim.origin == Origin::Restored);
+    if replicas == 0 && (world.resource.hibernated || is_held || !observation.showed(Some(world.resource.woken_at))) {
         return Ok(());
     }
     for (ordinal, claim) in world.claims.range(replicas..) {

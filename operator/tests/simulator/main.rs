@@ -33,7 +33,7 @@ const SCHEDULES_WITH_TLS: u64 = 60;
 /// Number of schedules with mistyped classes and sizes.
 const SCHEDULES_WITH_MISTAKES: u64 = 100;
 
-/// Number of schedules with a restore, and of those with a change of memory.
+/// Number of schedules with each kind of restore, and of those with a change of memory.
 const SCHEDULES_WITH_CHANGE: u64 = 60;
 
 /// Checks that each schedule keeps every invariant, and that each of these events occurs at `least` that often.
@@ -170,9 +170,25 @@ mod long {
     }
 
     #[test]
-    fn too_little_memory_costs_one_pod_and_blocks_no_repair() {
+    fn restored_claims_overwrite_no_round_unasked() {
+        let first = changes::FIRST_WITH_RESTORED_CLAIMS + seed_offset();
+        assert_schedules_pass(
+            first..first + SCHEDULES_WITH_CHANGE,
+            &["intact volumes kept", "restored volumes kept"],
+            10,
+        );
+    }
+
+    #[test]
+    fn too_little_memory_reaches_no_pod_and_blocks_no_repair() {
         let first = changes::FIRST_WITH_MEMORY + seed_offset();
-        let names = ["memory suffices", "memory was already too little", "memory raised again", "rounds deleted"];
+        let names = [
+            "memory suffices",
+            "memory was already too little",
+            "memory raised again",
+            "rounds deleted",
+            "pod drained",
+        ];
         assert_schedules_pass(first..first + SCHEDULES_WITH_CHANGE, &names, 3);
     }
 

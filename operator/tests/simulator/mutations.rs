@@ -19,7 +19,7 @@ use silhouette_operator::plan::{GUARDS, Guard};
 
 use crate::{
     SCHEDULES, SCHEDULES_WITH_CHANGE, SCHEDULES_WITH_TLS,
-    changes::{FIRST_WITH_MEMORY, FIRST_WITH_RESTORE},
+    changes::{FIRST_WITH_MEMORY, FIRST_WITH_RESTORE, FIRST_WITH_RESTORED_CLAIMS},
     each_seed,
     schedule::{Log, run, run_without},
     tls::FIRST_WITH_TLS,
@@ -27,9 +27,10 @@ use crate::{
 };
 
 /// A guard, the first schedule that fails without it, and the invariant that the schedule then violates.
-const NEEDED_GUARDS: [(&str, u64, &str); 34] = [
+const NEEDED_GUARDS: [(&str, u64, &str); 35] = [
     ("nothing-changes-while-paused", 0, "a paused cluster is left alone"),
     ("disks-belong-to-one-cluster", 4, "two cluster IDs stop all steps"),
+    ("restored-volumes-do-not-outvote", 4_000_000, "it converges"),
     ("no-cluster-is-on-record", 33, "no second cluster is founded"),
     ("every-disk-is-empty", 207, "no second cluster is founded"),
     ("a-leader-answers", 2, "no voter's claim is deleted"),
@@ -47,12 +48,12 @@ const NEEDED_GUARDS: [(&str, u64, &str); 34] = [
     ("the-set-keeps-new-voters", 218, "the set covers every voter"),
     ("the-set-covers-members", 9, "the set covers every voter"),
     ("the-set-is-recreated-only-when-stable", 1, "the set is recreated only when stable"),
+    ("the-template-has-enough-memory", 3_000_000, "no pod loses the memory that rounds need"),
     ("hibernation-deletes-no-disk", 77, "the last disk stays"),
     ("new-replicas-are-empty", 305, "new replicas are empty"),
     ("the-claim-is-unused", 8, "no voter's claim is deleted"),
     ("volumes-move-one-at-a-time", 7, "no voter's claim is deleted"),
     ("the-other-voters-are-ready", 18, "removals leave a quorum ready"),
-    ("updated-voters-have-enough-memory", 3_000_000, "one pod at most loses its memory"),
     ("the-leader-is-not-evicted", 101, "nobody waits for an election"),
     ("no-quorum-needs-a-deleted-pod", 32, "no quorum needs a deleted pod"),
     ("the-last-disk-keeps-its-pod", 19, "the last disk stays"),
@@ -76,11 +77,12 @@ const NEEDED_PRECONDITIONS: [(Precondition, u64); 7] = [
 ];
 
 /// The first seed of each kind of schedule, and how many a normal run has.
-const KINDS: [(u64, u64); 4] = [
+const KINDS: [(u64, u64); 5] = [
     (0, SCHEDULES),
     (FIRST_WITH_TLS, SCHEDULES_WITH_TLS),
     (FIRST_WITH_RESTORE, SCHEDULES_WITH_CHANGE),
     (FIRST_WITH_MEMORY, SCHEDULES_WITH_CHANGE),
+    (FIRST_WITH_RESTORED_CLAIMS, SCHEDULES_WITH_CHANGE),
 ];
 
 /// Number of schedules to search for one that needs a guard, when the table is out of date.

@@ -26,6 +26,7 @@ pub(crate) fn desired(world: &World) -> Desired {
         uid: Uid(resource.uid.clone()),
         replicas: resource.replicas,
         volume_bytes: resource.size << 30,
+        memory_bytes: world.memory.of_template(resource.template),
         storage_class: Some(resource.class.to_string()),
         spreads_over_zones: false,
         hibernated: resource.hibernated,
@@ -47,6 +48,7 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
             cluster: claim.cluster.clone().map(ClusterId),
             member: claim.member.map(MemberId),
             index: claim.index.map(ConfigurationIndex),
+            origin: claim.origin,
             released: claim.released,
             terminating: claim.terminating,
             volume: VolumeSeen {
@@ -79,7 +81,10 @@ pub(crate) fn observe(world: &World, hangs: Option<u32>) -> Observed {
         }
     }
     let cluster = cluster_seen(world, &replicas);
+    let led = cluster.as_ref().filter(|cluster| cluster.leader.is_some());
+    let present_memory = led.and_then(|cluster| cluster.voters().map(|voter| voter.memory_bytes).max());
     Observed {
+        needed_memory: present_memory.map(|bytes| bytes.min(world.memory.reserved)).or(world.memory.recorded),
         recorded: world.resource.recorded.clone().map(ClusterId),
         set: world.set.as_ref().map(|set| SetSeen {
             uid: Uid(set.uid.clone()),

@@ -127,6 +127,9 @@ impl Operator {
             // As `cluster_id` in `operator/src/status/of_resource.rs`: this includes an ID that only claims record.
             world.resource.recorded = Some(id.0.clone());
         }
+        if fresh {
+            world.memory.recorded = observed.needed_memory;
+        }
         self.rests = plan.next().is_none();
         if fresh {
             conditions_are_consistent(&Conditions::derive(&desired(world), observed, &plan))?;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     invariants::{Violation, violated},
-    operator::Observation,
     world::World,
 };
 
@@ -15,6 +14,8 @@ const ROUND_INTERVAL: u64 = 10;
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     pub(crate) reserved: u64,
+    /// `status.neededMemory`.
+    pub(crate) recorded: Option<u64>,
     /// What the pods of each template offer.
     pub(crate) templates: BTreeMap<u32, u64>,
     /// What each member has last registered.
@@ -61,18 +62,30 @@ pub(crate) fn last_copies_stay(world: &World, ordinal: u32) -> Result<(), Violat
     }
 }
 
-/// The operator does not replace a pod that has enough memory once another pod has shown that the new template has not.
-pub(crate) fn one_pod_at_most_loses_its_memory(
-    world: &World,
-    ordinal: u32,
-    observation: Observation,
-) -> Result<(), Violation> {
-    let (Some(set), Some(evicted)) = (&world.set, world.pods.get(&ordinal)) else { return Ok(()) };
-    let (_, next) = set.processed;
-    let is_enough = |template| world.memory.of_template(template) >= world.memory.reserved;
-    let is_shown = world.pods.values().any(|pod| pod.template == next);
-    if observation.is_fresh && is_shown && is_enough(evicted.template) && !is_enough(next) {
-        return violated("one pod at most loses its memory", format!("pod {ordinal} is asked to leave"));
+/// A leader that lacks a Ready round, because its disk was restored, replaces the state of the members that run.
+pub(crate) fn overwrite(world: &mut World, round: u64) {
+    let leads =
+        |ordinal: &u32| world.member_at(*ordinal).is_some_and(|(id, member)| world.clusters[id].leader == Some(member));
+    let leader = world.pods.keys().copied().find(leads).and_then(|ordinal| world.disk_at(ordinal));
+    if leader.is_some_and(|disk| !disk.rounds.contains(&round)) {
+        for pod in world.pods.values().filter(|pod| pod.running_since.is_some()) {
+            world.disks.get_mut(&pod.claim).expect("its member runs").rounds.remove(&round);
+        }
     }
-    Ok(())
+}
+
+/// No Ready round's last copy is lost without an administrator's explicit command.
+pub(crate) fn is_kept(world: &World, round: u64) -> Result<(), Violation> {
+    if world.claims.values().any(|claim| world.disks[&claim.uid].rounds.contains(&round)) {
+        return Ok(());
+    }
+    violated("no round's last copy is lost unasked", format!("no disk has round {round}"))
+}
+
+/// Whoever restarts a pod, it has at least this much memory.
+pub(crate) fn pods_have_memory(world: &World, bytes: u64) -> Result<(), Violation> {
+    match world.pods.iter().find(|(_, pod)| world.memory.of_template(pod.template) < bytes) {
+        None => Ok(()),
+        Some((ordinal, _)) => violated("no pod loses the memory that rounds need", format!("pod {ordinal} has less")),
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
+use silhouette_operator::observed::Origin;
 
 use crate::{rounds::Memory, storage::Mistakes, tls::Tls};
 
@@ -132,6 +133,7 @@ pub(crate) struct Claim {
     pub(crate) cluster: Option<String>,
     pub(crate) member: Option<u64>,
     pub(crate) index: Option<u64>,
+    pub(crate) origin: Origin,
     pub(crate) released: bool,
     /// Whether the user had declared its member lost, or it could move, when the claim was released.
     pub(crate) given_up: bool,

@@ -146,7 +146,7 @@ impl State {
     }
 
     /// The least budget with which a member can encode and serve all present rounds.
-    pub(super) fn needed_budget_bytes(&self) -> u64 {
+    pub fn needed_budget_bytes(&self) -> u64 {
         if self.adds_up_reservations() {
             return self.reserved_memory_bytes();
         }

@@ -11,6 +11,7 @@ use silhouette_operator::{
     execute::Outcome,
     ids::{MemberId, Ordinal},
     labels,
+    observed::Origin,
     plan::Action,
 };
 use silhouette_tests::kubernetes::{until_gone, until_some};
@@ -27,6 +28,7 @@ const NAME: &str = "data-demo-0";
 
 fn annotate(claim: &PersistentVolumeClaim) -> Result<Action> {
     Ok(Action::AnnotateClaim {
+        origin: Origin::Seen,
         ordinal: Ordinal(0),
         claim: uid(claim)?,
         seen: version(claim),

@@ -322,3 +322,21 @@ fn a_request_is_the_operators_if_its_annotation_or_the_set_has_the_same_size() {
     assert!(is_own("1024Ti", "5Gi") && is_own("", "1Pi"));
     assert!(!is_own("10Gi", "10Gi"));
 }
+
+#[test]
+fn a_claim_is_restored_if_it_has_a_source_or_the_annotations_of_another_claim() {
+    let snapshot = json!({ "dataSource": { "kind": "VolumeSnapshot", "name": "monday" } });
+    let of_uid = |uid| json!({ labels::CLUSTER_ID: "c1", labels::CLAIM_UID: uid });
+    for (annotations, spec, expected) in [
+        (json!({}), &json!({}), Origin::Unknown),
+        (json!({}), &snapshot, Origin::Restored),
+        (json!({ labels::CLUSTER_ID: "c1" }), &snapshot, Origin::Unknown),
+        (of_uid("own"), &snapshot, Origin::Seen),
+        (of_uid("own/started"), &snapshot, Origin::Started),
+        (of_uid("other/started"), &snapshot, Origin::Restored),
+        (of_uid("other"), &json!({}), Origin::Restored),
+    ] {
+        let claim = json!({ "metadata": { "uid": "own", "annotations": annotations }, "spec": spec });
+        assert_eq!(origin(&serde_json::from_value(claim.clone()).expect("a claim")), expected, "{claim}");
+    }
+}

@@ -202,22 +202,6 @@ pub(super) fn the_other_voters_are_ready(situation: &Situation<'_>, action: &Act
     Some(Blocker::new(BlockerCode::VotersNotReady, message))
 }
 
-/// A round needs its memory only to be encoded or loaded, so a pod with too little is Ready at first. If the rollout went on,
-/// no pod could serve that round. A rollout that lowers no pod's memory is never held up.
-pub(super) fn updated_voters_have_enough_memory(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
-    let Action::Evict { ordinal, .. } = action else { return None };
-    let voter = situation.led()?.voters().find(|voter| voter.ordinal == *ordinal)?;
-    let updated = situation.updated_with_less_memory(voter)?;
-    let message = format!(
-        "{} now offers {} MiB for rounds instead of {} MiB, and the leader has not confirmed that they fit; if this lasts, \
-         raise resources.memory again, or delete rounds",
-        situation.desired.pod(updated.ordinal),
-        updated.memory_bytes >> 20,
-        voter.memory_bytes >> 20
-    );
-    Some(Blocker::new(BlockerCode::TooLittleMemory, message))
-}
-
 /// The leader transfers leadership before its pod is evicted, so that clients do not wait for an election.
 pub(super) fn the_leader_is_not_evicted(situation: &Situation<'_>, action: &Action) -> Option<Blocker> {
     let Action::Evict { ordinal, .. } = action else { return None };

@@ -1,4 +1,4 @@
-//! Tests of volumes that are newer than a majority that was restored from snapshots.
+//! Tests of a majority that was restored from snapshots, beside volumes that are newer.
 
 use silhouette_proto::v1::CheckReason;
 
@@ -6,7 +6,7 @@ use crate::{
     desired::LostMember,
     fixture::{Demo, set},
     ids::{ConfigurationIndex, MemberId},
-    observed::{Answer, Role},
+    observed::{Answer, Origin, Role},
     plan::Action,
 };
 
@@ -25,6 +25,85 @@ fn with_member_from_later(ordinal: u32) -> Demo {
     demo.cluster().members.pop();
     (demo.replica(ordinal).index, demo.claim(ordinal).index, demo.pod(ordinal).ready) = (LATER, SAME, false);
     demo
+}
+
+/// A cluster without pods that is to wake, in which the first claims were restored.
+fn with_restored_claims(replicas: u32, restored: u32) -> Demo {
+    let mut demo = Demo::settled(replicas);
+    (demo.observed.set, demo.observed.cluster) = (Some(set(0)), None);
+    (0..replicas).for_each(|ordinal| (demo.replica(ordinal).pod, demo.replica(ordinal).answer) = Default::default());
+    for ordinal in 0..restored {
+        let claim = demo.claim(ordinal);
+        (claim.origin, claim.cluster, claim.member) = (Origin::Restored, None, None);
+    }
+    demo
+}
+
+#[test]
+fn restored_claims_start_unless_they_are_a_majority_beside_an_intact_one() {
+    for (replicas, restored, starts) in [
+        (1, 1, true),
+        (3, 1, true),
+        (3, 2, false),
+        (3, 3, true),
+        (5, 2, true),
+        (5, 3, false),
+        (5, 4, false),
+        (5, 5, true),
+    ] {
+        let demo = with_restored_claims(replicas, restored);
+        assert_eq!(demo.plan().next().is_some(), starts, "{restored} of {replicas}: {:?}", demo.lines());
+    }
+    assert_eq!(
+        with_restored_claims(3, 2).stalled(),
+        "RestoredVolumes: data-demo-0 and data-demo-1 were restored, and could outvote data-demo-2, which may have newer rounds, so \
+         no pod runs; to keep those rounds, run `kubectl delete pvc data-demo-0 data-demo-1`, and then run `kubectl silhouette \
+         recover demo`; to keep only what was restored, run `kubectl delete pvc data-demo-2`"
+    );
+}
+
+#[test]
+fn neither_more_replicas_nor_restoring_one_after_the_other_gets_them_started() {
+    let mut growing = with_restored_claims(3, 2);
+    growing.desired.replicas = 5;
+    assert!(growing.stalled().starts_with("RestoredVolumes"), "{}", growing.stalled());
+
+    let mut first_restored = Demo::settled(3);
+    first_restored.lose_leader();
+    first_restored.claim(0).origin = Origin::Restored;
+    assert_eq!(first_restored.next(), "nothing", "the claim must still count as restored when the second comes");
+}
+
+#[test]
+fn pods_that_the_set_has_started_on_such_claims_are_stopped_and_not_recorded() {
+    let mut demo = Demo::settled(3);
+    (demo.claim(0).origin, demo.claim(1).origin) = (Origin::Restored, Origin::Restored);
+    assert!(demo.next().starts_with("release-places statefulset: restored volumes"), "{}", demo.next());
+    demo.observed.set.as_mut().expect("it is there").released = true;
+    assert!(matches!(demo.plan().next().map(|step| &step.action), Some(Action::ApplySet { replicas: 0, .. })));
+    demo.observed.set = Some(set(0));
+    assert_eq!(demo.next(), "nothing");
+}
+
+/// The guess is wrong here: the copies are exact, since they were made while no pod ran.
+#[test]
+fn copies_that_lack_nothing_start_once_the_other_claim_is_deleted() {
+    let mut demo = with_restored_claims(3, 2);
+    demo.claim(2).terminating = true;
+    assert_eq!(demo.next(), "apply statefulset: 0 pods exist, 3 are needed");
+}
+
+#[test]
+fn claims_that_were_all_restored_are_recorded_without_a_stop() {
+    for replicas in [3, 5] {
+        let mut demo = Demo::settled(replicas);
+        (0..replicas).for_each(|ordinal| demo.claim(ordinal).origin = Origin::Restored);
+        while let Some(step) = demo.plan().next() {
+            let Action::AnnotateClaim { ordinal, origin, .. } = step.action else { panic!("{step}") };
+            demo.claim(ordinal.0).origin = origin;
+        }
+        assert!((0..replicas).all(|ordinal| demo.claim(ordinal).origin == Origin::Seen), "{:?}", demo.lines());
+    }
 }
 
 fn assert_kept(demo: &Demo) {

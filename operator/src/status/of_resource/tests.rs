@@ -94,14 +94,22 @@ fn what_blocks_a_step_is_shown_with_its_code() {
 }
 
 #[test]
-fn a_blocked_step_is_shown_as_next_only_if_all_steps_are_blocked() {
+fn a_blocked_step_is_not_shown_as_next() {
     let mut demo = Demo::settled(3);
     demo.outdate([2]);
     assert_eq!(status_of(&resource(), &demo, &at(1)).next.as_deref(), Some("evict/demo-2"));
     demo.pod(0).ready = false;
     let status = status_of(&resource(), &demo, &at(1));
     assert_eq!(demo.plan().next(), None, "everything waits");
-    assert_eq!(status.next.as_deref(), Some("evict/demo-2"));
+    assert_eq!((status.next, status.plan.len()), (None, 1));
+}
+
+#[test]
+fn the_status_says_how_full_the_cluster_is_and_what_memory_it_needs() {
+    let mut demo = Demo::settled(3);
+    (demo.observed.stored_bytes, demo.observed.needed_memory) = (Some(384 << 20), Some(544 << 20));
+    let status = status_of(&resource(), &demo, &at(1));
+    assert_eq!((status.full.as_deref(), status.needed_memory.as_deref()), (Some("37%"), Some("544Mi")));
 }
 
 #[test]

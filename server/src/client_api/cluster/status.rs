@@ -113,6 +113,7 @@ pub(super) fn with_member_status(
         cache_misses: member.encodings.misses().count,
         oversized_round_ids: oversized.keys().take(MAX_NAMED_ROUNDS).map(ToString::to_string).collect(),
         needed_budget_bytes: oversized.into_values().map(Round::sufficient_budget_bytes).max().unwrap_or(0),
+        least_budget_bytes: Some(state.needed_budget_bytes()),
         blocking_rounds,
         upgrade_blocker_ids: member.consensus.upgrade_blockers().lock().iter().map(|blocker| blocker.0).collect(),
         blocks_all_rounds: blocking_rounds > 0,

@@ -24,4 +24,6 @@ mod rolling;
 mod securing;
 mod shortest_paths;
 mod sidecar;
+mod snapshots;
+mod teams;
 mod volumes;

@@ -65,18 +65,18 @@ async fn empty_volumes(sandbox: &Sandbox, pods: [&str; 2]) -> Result<()> {
     sandbox.kubectl(&["delete", "pod", pods[0], pods[1]]).await.map(drop)
 }
 
-async fn recover_as_advised(sandbox: &Sandbox, stalled: &Value) -> Result<()> {
+pub(crate) async fn recover_as_advised(sandbox: &Sandbox, stalled: &Value) -> Result<()> {
     within(TIME_LIMIT, "the empty nodes answer", async || sandbox.follow_advice(stalled, &["--dry-run"]).await).await?;
     sandbox.follow_advice(stalled, &["--yes"]).await.map(drop)
 }
 
 /// Publishes a round over TLS.
-async fn publish(sandbox: &Sandbox, id: &str) -> Result<(RoundUid, Pairs)> {
+pub(crate) async fn publish(sandbox: &Sandbox, id: &str) -> Result<(RoundUid, Pairs)> {
     published_by(&sandbox.worker().await?, id, &RoundSpec::for_workers(1), 7).await
 }
 
 /// Waits until the cluster matches its spec, and looks up every pair of these rounds over TLS.
-async fn check_rounds(sandbox: &Sandbox, rounds: &[&(RoundUid, Pairs)]) -> Result<()> {
+pub(crate) async fn check_rounds(sandbox: &Sandbox, rounds: &[&(RoundUid, Pairs)]) -> Result<()> {
     sandbox.settled(3).await?;
     let client = sandbox.worker().await?;
     for (uid, pairs) in rounds {
@@ -86,7 +86,7 @@ async fn check_rounds(sandbox: &Sandbox, rounds: &[&(RoundUid, Pairs)]) -> Resul
 }
 
 /// Waits until the node of a pod has a round.
-async fn until_held(sandbox: &Sandbox, pod: &str, (uid, pairs): &(RoundUid, Pairs)) -> Result<()> {
+pub(crate) async fn until_held(sandbox: &Sandbox, pod: &str, (uid, pairs): &(RoundUid, Pairs)) -> Result<()> {
     let client = client_of_pod(sandbox, "w0", pod).await?;
     within(TIME_LIMIT, "the node has the round", async || check_answers(&client, *uid, pairs, Mode::Pir).await).await
 }

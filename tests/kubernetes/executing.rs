@@ -7,6 +7,7 @@ mod objects;
 mod pods;
 pub(crate) mod reconciled;
 mod reports;
+mod snapshots;
 
 use anyhow::{Context as _, Result, bail};
 use k8s_openapi::NamespaceResourceScope;

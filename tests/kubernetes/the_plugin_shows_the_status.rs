@@ -11,6 +11,7 @@ use serde_json::json;
 use silhouette_harness::command::output;
 use silhouette_operator::api::SilhouetteCluster;
 use silhouette_tests::kubernetes::{Namespace, Operator, program};
+use tempfile::NamedTempFile;
 
 use super::RESOURCE;
 
@@ -24,13 +25,19 @@ async fn status(namespace: &Namespace, flags: &[&str]) -> Result<String> {
     plugin(namespace, "status", flags).await
 }
 
-/// What the plugin prints, with single spaces between words.
-async fn plugin(namespace: &Namespace, action: &str, flags: &[&str]) -> Result<String> {
-    let kubeconfig = tempfile::NamedTempFile::new()?;
+/// The plugin, as the namespace's administrator. It needs the file for as long as it runs.
+pub(crate) fn plugin_command(namespace: &Namespace, action: &str, flags: &[&str]) -> Result<(Command, NamedTempFile)> {
+    let kubeconfig = NamedTempFile::new()?;
     namespace.kubernetes().administrator()?.write_kubeconfig(kubeconfig.path(), namespace.name())?;
     let path = format!("{}:{}", program("kubectl")?.with_file_name("").display(), env::var("PATH")?);
     let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../operator/kubectl-silhouette"));
     command.args([action, "demo"]).args(flags).env("PATH", path).env("KUBECONFIG", kubeconfig.path());
+    Ok((command, kubeconfig))
+}
+
+/// What the plugin prints, with single spaces between words.
+pub(crate) async fn plugin(namespace: &Namespace, action: &str, flags: &[&str]) -> Result<String> {
+    let (command, _kubeconfig) = plugin_command(namespace, action, flags)?;
     let shown = output(command, "").await?;
     ensure!(shown.status.success(), "{shown:?}");
     Ok(String::from_utf8(shown.stdout)?.split_whitespace().collect::<Vec<_>>().join(" "))

@@ -16,6 +16,7 @@ mod operator;
 pub mod permissions;
 mod reaper;
 mod service;
+mod snapshots;
 
 pub use backup::{Backup, recreate_namespace};
 pub use control_plane::Kubernetes;
@@ -25,3 +26,4 @@ pub use namespace::Namespace;
 pub use objects::{TIME_LIMIT, apply, apply_file, events_about, until, until_gone, until_some};
 pub use operator::Operator;
 pub use service::program;
+pub use snapshots::{claim_from_snapshot, record_snapshot};

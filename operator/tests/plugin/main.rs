@@ -24,8 +24,13 @@ fn run(arguments: &str, silhouettectl: &str) -> (bool, Vec<String>) {
 
 #[test]
 fn a_member_is_replaced_together_with_the_id_of_its_cluster() {
-    let (_, calls) = run("replace demo 3", "");
-    assert_eq!(calls, ["annotate slc demo --overwrite silhouette.dev/replace-member=c1/3"]);
+    for member in ["3", "demo-2"] {
+        let (_, calls) = run(&format!("replace demo {member}"), "");
+        assert_eq!(calls, ["annotate slc demo --overwrite silhouette.dev/replace-member=c1/3"]);
+    }
+    for typo in ["0", "demo2"] {
+        assert_eq!(run(&format!("replace demo {typo}"), ""), (false, Vec::new()));
+    }
 }
 
 #[test]
@@ -41,7 +46,7 @@ fn a_recovery_gives_the_old_cluster_up_and_waits_for_the_new_one() {
         &format!("{CONTROL} cluster recover --lost 2,3 --yes --output json"),
         "annotate slc demo --overwrite silhouette.dev/replace-member-",
         "annotate slc demo --overwrite silhouette.dev/start-again-without=c1",
-        "wait --for=condition=Ready slc/demo --timeout=30m",
+        "wait --for=condition=Quorate slc/demo --timeout=30m",
     ];
     let (has_succeeded, calls) = run("recover demo --lost 2,3 --yes", r#"echo '{"clusterId": "recovered-1"}'"#);
     assert!(has_succeeded);

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use serde_json::json;
 
 use super::{
     programs::{docker, kubectl},
@@ -58,6 +59,27 @@ impl Sandbox {
         docker(&["exec", &machine, "find", &path, "-mindepth", "1", "-delete"]).await?;
         docker(&["exec", &machine, "tar", "--extract", "--file", &archive, "--directory", &path]).await?;
         Ok(())
+    }
+
+    /// Unpacks a snapshot into a new volume that waits for a pod's next claim. kind has no driver for snapshots, which would do so.
+    pub async fn offer_snapshot(&self, pod: &str, snapshot: &Path) -> Result<()> {
+        const MACHINE: &str = "silhouette-worker";
+        let (name, archive) = (format!("{}-{:08x}", self.name(), fastrand::u32(..)), self.archive());
+        let path = format!("/var/{name}");
+        docker(&["cp", &snapshot.to_string_lossy(), &format!("{MACHINE}:{archive}")]).await?;
+        docker(&["exec", MACHINE, "mkdir", &path]).await?;
+        docker(&["exec", MACHINE, "tar", "--extract", "--file", &archive, "--directory", &path]).await?;
+        let on_machine = json!({ "key": "kubernetes.io/hostname", "operator": "In", "values": [MACHINE] });
+        let volume = json!({
+            "apiVersion": "v1", "kind": "PersistentVolume", "metadata": { "name": name },
+            "spec": {
+                "accessModes": ["ReadWriteOnce"], "capacity": { "storage": "100Gi" }, "storageClassName": "standard",
+                "claimRef": { "namespace": self.name(), "name": format!("data-{pod}") }, "hostPath": { "path": path },
+                "nodeAffinity": { "required": { "nodeSelectorTerms": [{ "matchExpressions": [on_machine] }] } },
+            },
+        });
+        let file = self.write("volume.json", &volume.to_string())?;
+        kubectl(&["create", "--filename", &file.to_string_lossy()]).await.map(drop)
     }
 
     /// Where a snapshot is on a machine, on its way in or out.

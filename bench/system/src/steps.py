@@ -216,11 +216,14 @@ def read_memory(pid: int) -> int:
 
 
 def read_disk(folder: Path) -> int:
-    """Returns the bytes of the files in a folder, without a node's fixed reserve, which would hide any growth."""
+    """Returns the bytes of the files in a folder.
+
+    It leaves out a node's fixed reserve, which would hide any growth, and a worker's history, which must grow.
+    """
     total = 0
     for path in folder.rglob("*"):
         with contextlib.suppress(FileNotFoundError):
-            total += 0 if path.name == "reserve" else path.stat().st_size
+            total += 0 if path.name == "reserve" or path.suffix == ".jsonl" else path.stat().st_size
     return total
 
 

@@ -19,7 +19,8 @@ use crate::{
 const WORKERS: [&str; 2] = ["4", "16"];
 const TRIALS: usize = 5;
 
-const LONG_RUN_STEPS: u32 = 2_000;
+/// Each half must include a peak of `RocksDB`'s log, which takes about 1,500 steps to fill.
+const LONG_RUN_STEPS: u32 = 4_000;
 /// The peak of a run's second half over that of its first, since `RocksDB`'s log grows and is cut in turn. A use that grows with each
 /// step would come close to 2.
 const MAX_GROWTH: f64 = 1.25;

@@ -16,5 +16,7 @@ git archive "$1" docs deploy/examples graph/examples python/README.md python/tes
 # These start the nodes, and use the package's internals for that.
 cp python/tests/conftest.py python/tests/nodes.py "$copy/python/tests"
 cd "$copy/python"
+# A test of 0.10 lists the rounds that are left, and a step no longer has a second one for its public numbers.
+sed -i.released 's/for kind in ("-public", "")/for kind in ("",)/' tests/test_shortest_paths.py
 # The docstrings would be today's.
 "$2" -m pytest --timeout 600 -k 'not test_docstrings' tests/test_examples.py tests/test_shortest_paths.py
